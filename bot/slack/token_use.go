@@ -17,7 +17,8 @@ type TokenUseMonitor struct {
 	ConnectionState func() ConnectionState
 	CountInstances  func(ctx context.Context) (int, error)                     // includes this instance
 	PostOnce        func(ctx context.Context, key string, v answer.View) error // posts only one message for all instances
-	Recount         func()                                                     // makes Slack count the connections again
+
+	Recount func() // makes Slack count the connections again
 
 	recountedAt        time.Time
 	lastInstanceCount  int
@@ -104,7 +105,8 @@ func secondProgramView(connections, foreign int) answer.View {
 			Title: "What to do", Summary: answer.PlainText("stop the other program, or give it a Slack app of its own"),
 			Lines: answer.NonEmptyLines(
 				"Often it is a dbbot on somebody's laptop or in staging. “/db ping” counts the connections.",
-				"If it is your second instance, each has its own requests and audit log. Give both the same state.url."),
+				"If it is your second instance, each has its own requests and audit log. "+
+					"Give both the same state.url."),
 		}}},
 	}
 }

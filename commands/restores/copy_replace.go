@@ -80,7 +80,7 @@ func (t Tools) deleteReplacedCopy(ctx context.Context, plan rewindPlan, progress
 	}
 	if user != 0 {
 		return ops.NewError(
-			ops.Textf("Request #%d now needs the copy %s, so dbbot did not replace it.", int64(user), plan.ReplacedCopy),
+			ops.Textf("Request #%d now needs the copy %s, so nothing was changed.", int64(user), plan.ReplacedCopy),
 			ops.Words("Finish or withdraw that request first. To keep both copies, request this again."), nil)
 	}
 

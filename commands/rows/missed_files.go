@@ -15,7 +15,7 @@ type MigrationReader interface {
 	ReadDatabaseMigrations(ctx context.Context, target ops.Target) (migrations.DatabaseMigrations, error)
 }
 
-// listLaterFiles returns the migration files that have run since the time of a copy. With an error, some may be missing.
+// listLaterFiles returns the files that have run since the time of a copy. With an error, some may be missing.
 func (t Tools) listLaterFiles(
 	ctx context.Context, database string, source copySource,
 ) (files []tablerows.LaterFile, _ error) {

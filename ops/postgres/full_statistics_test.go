@@ -39,7 +39,8 @@ func TestStatusReadsFullStatisticsWithoutRepeatedScans(t *testing.T) {
 	testkit.FailOnError(t, err)
 	sql := strings.NewReplacer("{{schema of pg_stat_statements}}", "public",
 		"{{statement of dbbot}}", ownStatementSQL, "{{session of dbbot}}", ownSessionSQL).Replace(string(file))
-	rows, _ := conn.Query(t.Context(), "EXPLAIN (ANALYZE, TIMING OFF)\n"+sql, "{}", "{}", "") // CollectRows has its error
+	rows, err := conn.Query(t.Context(), "EXPLAIN (ANALYZE, TIMING OFF)\n"+sql, "{}", "{}", "")
+	testkit.FailOnError(t, err)
 	steps, err := pgx.CollectRows(rows, pgx.RowTo[string])
 	testkit.FailOnError(t, err)
 

@@ -154,7 +154,8 @@ func (c *comparison) skipFailingCasts(ctx context.Context, pair *tablePair) erro
 			continue
 		}
 
-		sql := fmt.Sprintf("SELECT pg_catalog.count(%s) FROM %s t", pair.copied.rowTextSQL(copied.Name), pair.copied.Name)
+		castSQL := pair.copied.rowTextSQL(copied.Name)
+		sql := fmt.Sprintf("SELECT pg_catalog.count(%s) FROM %s t", castSQL, pair.copied.Name)
 		err := connect.ExecScript(ctx, c.copied.conn, savepointSQL, connect.MarkOwnQuery(sql), "RELEASE "+savepointSQL)
 		if isValueError(err) || connect.SQLState(err) == pgerrcode.CannotCoerce {
 			pair.copied.Columns[i].convertTo = ""

@@ -30,7 +30,7 @@ var laterFiles = []struct{ want, sql string }{
 	{"read", "INSERT INTO sums SELECT id FROM order_ids"},
 	{"read", "UPDATE sums SET total = (SELECT sum(total) FROM orders)"},
 	{"read", "DROP TABLE sums; CREATE TABLE sums AS TABLE orders"},
-	{"read", "DO $$ DECLARE r record; BEGIN FOR r IN TABLE orders LOOP INSERT INTO sums VALUES (r.id); END LOOP; END $$"},
+	{"read", "DO $$ DECLARE r record; BEGIN FOR r IN TABLE orders LOOP INSERT INTO sums SELECT r.id; END LOOP; END $$"},
 	{"maybe", "DO $$ BEGIN EXECUTE format('UPDATE %I SET total = 0', 'ord' || 'ers'); END $$"},
 	{"maybe", "DO $$ BEGIN EXECUTE 'DELETE FROM orders WHERE id = 9'; END $$"},
 	{"", "DO $$ BEGIN EXECUTE 'DELETE FROM sums WHERE id = 9'; END $$"},

@@ -60,7 +60,8 @@ var migrationsAfterLoss = []struct{ migration, set, want string }{
 	{"ALTER TABLE users ALTER name TYPE int USING length(name)", "", "name has a new type"},
 	{"ALTER TABLE users ALTER name TYPE int USING length(name)", "name = length(name)", "(1,2,,x)"},
 	{
-		"ALTER TABLE users ADD title text; UPDATE users SET title = replace(name, '9', ''); ALTER TABLE users DROP name",
+		"ALTER TABLE users ADD title text; UPDATE users SET title = replace(name, '9', '');" +
+			"ALTER TABLE users DROP name",
 		"", "title is new, and may have replaced name",
 	},
 }

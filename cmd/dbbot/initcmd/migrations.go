@@ -161,8 +161,8 @@ func (s *setupRun) askForOtherMigrations(ctx context.Context) migrate.Folder {
 	return s.chooseMigrations(s.askForRepository(ctx, question), nil)
 }
 
-// chooseMigrationSettings returns the settings for a folder. If its repository needs a token, it asks for one. It returns
-// nil if the database shows that the files belong to another tool.
+// chooseMigrationSettings returns the settings for a folder. If its repository needs a token, it asks for one.
+// It returns nil if the database shows that the files belong to another tool.
 func (s *setupRun) chooseMigrationSettings(
 	ctx context.Context, d databaseSetup, folder migrate.Folder,
 ) *config.Migrations {

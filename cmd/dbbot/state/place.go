@@ -10,9 +10,9 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 )
 
-// NeedsNewPrivateServer reports whether dbbot's own tables belong on a private server that does not exist yet. They do if
-// the configuration names no other place, and the first database has none. That database gets them only if the private
-// server cannot serve. While it is unreachable, nothing is decided, because it may have the tables.
+// NeedsNewPrivateServer reports whether dbbot's own tables belong on a private server that does not exist yet. They do
+// if the configuration names no other place, and the first database has none. That database gets them only if the
+// private server cannot serve. While it is unreachable, nothing is decided, because it may have the tables.
 func NeedsNewPrivateServer(ctx context.Context, cfg config.Config) (bool, error) {
 	if !mayUseFirstDatabase(cfg) {
 		return false, nil
@@ -75,12 +75,13 @@ func findStateTables(ctx context.Context, url ops.Secret, name string) (exist, c
 	}
 	defer connect.Close(conn)
 	err = conn.QueryRow(ctx, "SELECT pg_catalog.to_regnamespace('dbbot') IS NOT NULL, "+
-		"pg_catalog.has_database_privilege(pg_catalog.current_database()::pg_catalog.text, 'CREATE')").Scan(&exist, &canCreate)
+		"pg_catalog.has_database_privilege(pg_catalog.current_database()::pg_catalog.text, 'CREATE')").
+		Scan(&exist, &canCreate)
 	return exist, canCreate, err
 }
 
-// UseTablesOfEarlierVersion corrects the address of dbbot's own tables. The first versions did not read DBBOT_STATE_URL if there was a
-// configuration file, and kept the tables in the first database.
+// UseTablesOfEarlierVersion corrects the address of dbbot's own tables. The first versions did not read
+// DBBOT_STATE_URL if there was a configuration file, and kept the tables in the first database.
 // It returns an error if the new place is empty and that database is unreachable, so that no second state begins.
 func UseTablesOfEarlierVersion(ctx context.Context, cfg config.Config) (config.Config, error) {
 	if !cfg.IsStateURLFromEnvironment || cfg.Path == "" || len(cfg.Databases) == 0 {

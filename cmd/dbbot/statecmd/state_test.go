@@ -155,7 +155,8 @@ func TestOwnerLoginGetsPrivateServer(t *testing.T) {
 	cfg, store := a.openState(t)
 	store.Close()
 
-	if !privateserver.HasServerData(cfg.PrivateServerDir()) || state.DescribeUseOfFirstDatabase(t.Context(), cfg) != nil {
+	notes := state.DescribeUseOfFirstDatabase(t.Context(), cfg)
+	if !privateserver.HasServerData(cfg.PrivateServerDir()) || notes != nil {
 		t.Error("the tables are in the first database, want them on the private server")
 	}
 }

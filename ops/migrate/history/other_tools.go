@@ -9,7 +9,7 @@ import (
 )
 
 // otherToolSQL returns an expression with the JSON of a migrate.OtherToolHistory, or NULL. It reads only the catalogue.
-// Other schemas than the application's do not count, because services and other applications keep their histories there.
+// Only the application's schema counts, because services and other applications have histories in theirs.
 func (s Source) otherToolSQL() string {
 	var rows []string
 	for place, table := range ownership.ToolTables {

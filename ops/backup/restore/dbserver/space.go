@@ -45,10 +45,11 @@ const usedDiskSQL = `SELECT ` + allDatabasesSizeSQL + `, pg_size_bytes(current_s
 
 // Room is the space that a server has for another database. Verifications, copies and restores all judge by it.
 type Room struct {
-	FreeBytes     int64       // on the disk, and below the provider's limit; may be UnknownSpace
-	FreePlanBytes int64       // below the limit of Supabase's free plan, which the project may not have; may be UnknownSpace
-	StatedDisk    *StatedDisk // nil without disk_size
-	IsLiveServer  bool
+	FreeBytes     int64 // on the disk, and below the provider's limit; may be UnknownSpace
+	FreePlanBytes int64 // below the limit of Supabase's free plan, which the project may not have; may be UnknownSpace
+
+	StatedDisk   *StatedDisk // nil without disk_size
+	IsLiveServer bool
 }
 
 // StatedDisk is what remains of the size that the team has stated. The disk may have grown since, or have other files.

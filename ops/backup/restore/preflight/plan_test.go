@@ -44,16 +44,17 @@ func TestRestoreIsRefusedOrWarnedByCertaintyOfShortage(t *testing.T) {
 
 func TestSmallRestoreNamesUnknownRoomAndObeysStatedDisk(t *testing.T) {
 	const size, unknown = 100 << 20, dbserver.UnknownSpace
+	type disk = dbserver.StatedDisk
 	for name, tt := range map[string]struct {
-		disk                  *dbserver.StatedDisk
+		disk                  *disk
 		replacesLive          bool
 		isRefused, hasWarning bool
 	}{
 		"unknown":             {hasWarning: true},
-		"large":               {disk: &dbserver.StatedDisk{FreeBytes: 20 * size, LogGrowthBytes: 10 * size}},
-		"the log may fill it": {disk: &dbserver.StatedDisk{FreeBytes: 5 * size, LogGrowthBytes: 9 * size}, hasWarning: true},
-		"no room for the log": {disk: &dbserver.StatedDisk{FreeBytes: 2 * size, LogGrowthBytes: 9 * size}, isRefused: true},
-		"full, over":          {disk: &dbserver.StatedDisk{}, replacesLive: true, hasWarning: true},
+		"large":               {disk: &disk{FreeBytes: 20 * size, LogGrowthBytes: 10 * size}},
+		"the log may fill it": {disk: &disk{FreeBytes: 5 * size, LogGrowthBytes: 9 * size}, hasWarning: true},
+		"no room for the log": {disk: &disk{FreeBytes: 2 * size, LogGrowthBytes: 9 * size}, isRefused: true},
+		"full, over":          {disk: &disk{}, replacesLive: true, hasWarning: true},
 	} {
 		room := dbserver.Room{FreeBytes: unknown, FreePlanBytes: unknown, StatedDisk: tt.disk, IsLiveServer: true}
 		plan := Plan{room: room}
