@@ -68,7 +68,7 @@ func (r restoreCard) missedFilesSection() *answer.Section {
 			line := r.plan.formatLineWithAssignments([]string{"<table>.<column> = <SQL>"})
 			advice = answer.Textf("To give them other values: %v", answer.LiteralSpan(line))
 		}
-		lines = append(lines, answer.Textf("dbbot does not repeat that for the restored rows. %v", advice))
+		lines = append(lines, answer.Textf("dbbot does not repeat that for them. %v", advice))
 	}
 
 	if r.laterFilesErr != nil {
@@ -89,7 +89,8 @@ func describeMissedFile(file tablerows.MissedFile) answer.Text {
 	if len(file.Read) > 0 {
 		effects = append(effects, answer.Textf("filled another table from %v", joinTableNames(file.Read)))
 	}
-	return answer.Textf("After the copy, %v %v.", answer.LiteralName(file.Name), answer.JoinTexts(", and ", effects...))
+	return answer.Textf("The rows have missed %v, which %v.",
+		answer.LiteralName(file.Name), answer.JoinTexts(", and ", effects...))
 }
 
 // missedFilesSection keeps the names of the files on the finished card. It is nil if there are none.

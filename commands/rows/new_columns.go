@@ -46,7 +46,7 @@ func describeAlteredColumn(table string, column tablerows.AlteredColumn) answer.
 		changes = append(changes, answer.Textf("was renamed to %v", answer.LiteralName(column.Name)))
 	}
 	if column.NewType != "" {
-		changes = append(changes, answer.Textf("now has the type %v", answer.LiteralName(column.NewType)))
+		changes = append(changes, answer.Textf("was converted to %v", answer.LiteralName(column.NewType)))
 	}
 	return answer.Textf("%v of %v %v, and gets the copy's values.",
 		answer.LiteralName(column.CopiedName), tableNameSpan(table), answer.JoinTexts(", ", changes...))
@@ -74,7 +74,7 @@ func (r restoreCard) unconfirmedColumnsSection() *answer.Section {
 	}
 
 	if len(lines) > 0 {
-		lines = append(lines, answer.Textf("Has a migration changed the values? Then request this instead: %v",
+		lines = append(lines, answer.Textf("Has a migration or a script changed the values? Then request this instead: %v",
 			answer.LiteralSpan(r.plan.formatLineWithAssignments(assignments))))
 	}
 	return newSentenceSection("unconfirmed_columns", "Changed columns", ops.Warning, lines)

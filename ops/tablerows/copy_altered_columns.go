@@ -23,11 +23,13 @@ type AlteredColumn struct {
 
 	IsConfirmed                 bool // the files or the other rows show that the values have stayed
 	DifferingRows, ComparedRows int  // of those that both tables have
+
+	isExplained bool // the later files only rename or cast it
 }
 
 // checkAlteredColumns returns the columns that may have other values now. It adds the others to AlteredColumns.
 func (c *comparison) checkAlteredColumns(ctx context.Context, pair *tablePair) (misfits []Misfit, _ error) {
-	var unexplained []AlteredColumn
+	var compared []AlteredColumn
 	for _, name := range pair.columns {
 		altered := pair.describeAlteration(name)
 		history := pair.traceColumn(altered.CopiedName)
@@ -45,17 +47,15 @@ func (c *comparison) checkAlteredColumns(ctx context.Context, pair *tablePair) (
 			altered.IsConfirmed = true // dbbot finds the rows by these values
 			pair.AlteredColumns = append(pair.AlteredColumns, altered)
 		case history.writtenBy != "":
-			reason := altered.describe() + ", and " + ops.PrintableName(history.writtenBy) + " wrote other values"
+			reason := altered.describe() + ", and " + ops.PrintableName(history.writtenBy) + " has written to it"
 			misfits = append(misfits, pair.newQuestion(altered, reason))
-		case isExplained:
-			altered.IsConfirmed = true
-			pair.AlteredColumns = append(pair.AlteredColumns, altered)
 		default:
-			unexplained = append(unexplained, altered)
+			altered.isExplained = isExplained
+			compared = append(compared, altered)
 		}
 	}
 
-	found, err := c.compareAlteredColumns(ctx, pair, unexplained)
+	found, err := c.compareAlteredColumns(ctx, pair, compared)
 	return append(misfits, found...), err
 }
 
@@ -98,7 +98,12 @@ func (c *comparison) compareAlteredColumns(
 
 	for position, altered := range columns {
 		values := countValues(examples, position)
+		altered.DifferingRows, altered.ComparedRows = values.differingRows, len(examples)
+
 		switch {
+		case altered.isExplained: // but a script beside the files may have converted the values
+			altered.IsConfirmed = !values.lookComputed() || 2*values.differingRows <= len(examples)
+			pair.AlteredColumns = append(pair.AlteredColumns, altered)
 		case values.lookComputed():
 			reason := altered.describe() + ", and the remaining rows have other values than in the copy"
 			misfits = append(misfits, pair.newQuestion(altered, reason))
@@ -106,7 +111,6 @@ func (c *comparison) compareAlteredColumns(
 			reason := altered.describe() + ", and no remaining row shows how its values were converted"
 			misfits = append(misfits, pair.newQuestion(altered, reason))
 		default:
-			altered.DifferingRows, altered.ComparedRows = values.differingRows, len(examples)
 			altered.IsConfirmed = values.differingRows == 0 && len(examples) >= minMatchingRows
 			pair.AlteredColumns = append(pair.AlteredColumns, altered)
 		}

@@ -2,6 +2,7 @@ package tablerows_test
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
 	"github.com/dbbot/dbbot/ops/sql/script"
@@ -40,8 +41,10 @@ var laterFiles = []struct{ want, sql string }{
 	{"", "UPDATE dbbot_migrations.orders SET total = 0"},
 	{"", "ALTER TABLE orders ADD note text DEFAULT ''; CREATE INDEX ON orders (total); CREATE VIEW v AS TABLE orders"},
 	{"", "CREATE FUNCTION unused() RETURNS void LANGUAGE sql AS 'DELETE FROM orders'"},
-	{"", "ALTER TABLE orders RENAME seen TO visits"},
-	{"", "ALTER TABLE orders ALTER seen TYPE bigint USING seen::bigint"},
+	{"", "ALTER TABLE orders RENAME total TO amount"},
+	{"", "ALTER TABLE orders ALTER total TYPE bigint USING total::bigint"},
+	{"unconfirmed", "ALTER TABLE orders RENAME seen TO visits"},
+	{"unconfirmed", "ALTER TABLE orders ALTER seen TYPE bigint"},
 	{"asks for cents", "ALTER TABLE orders RENAME total TO cents; UPDATE orders SET cents = 100 WHERE cents = 1"},
 	{"asks for cents", "UPDATE orders SET total = 100 WHERE total = 1; ALTER TABLE orders RENAME total TO cents"},
 	{"asks for total", "ALTER TABLE orders ALTER total TYPE bigint USING greatest(total, 2)"},
@@ -77,6 +80,8 @@ func (o *ownedDatabase) describeMissedFile(from tablerows.CopyConnection) string
 		return "asks for " + refusal.Misfits[0].Column
 	case err != nil:
 		return err.Error()
+	case slices.ContainsFunc(preview.Differences[0].AlteredColumns, isUnconfirmed):
+		return "unconfirmed"
 	case len(preview.MissedFiles) == 0:
 		return ""
 	case len(preview.MissedFiles[0].Written) > 0:
@@ -86,3 +91,5 @@ func (o *ownedDatabase) describeMissedFile(from tablerows.CopyConnection) string
 	}
 	return "maybe"
 }
+
+func isUnconfirmed(column tablerows.AlteredColumn) bool { return !column.IsConfirmed }
