@@ -84,51 +84,51 @@ type twinStory struct {
 	harmlessFiles []string
 }
 
-func (s *twinStory) loseRowsAndMigrate() {
+func (ts *twinStory) loseRowsAndMigrate() {
 	losses := []string{"id > 35", "id % 7 = 0", "id > 1", "true"}
-	loss := "DELETE FROM invoices WHERE " + losses[s.random.IntN(len(losses))]
-	s.t.Log(loss)
-	clustertest.Exec(s.t, s.liveURL, loss)
+	loss := "DELETE FROM invoices WHERE " + losses[ts.random.IntN(len(losses))]
+	ts.t.Log(loss)
+	clustertest.Exec(ts.t, ts.liveURL, loss)
 
-	s.writeFile("1_init", "")
-	for i := range 1 + s.random.IntN(3) {
-		s.applyMigration(i+2, twinMigrations[s.random.IntN(len(twinMigrations))])
+	ts.writeFile("1_init", "")
+	for i := range 1 + ts.random.IntN(3) {
+		ts.applyMigration(i+2, twinMigrations[ts.random.IntN(len(twinMigrations))])
 	}
 }
 
-func (s *twinStory) writeFile(name, sql string) {
-	testkit.FailOnError(s.t, os.WriteFile(filepath.Join(s.dir, name+".up.sql"), []byte(sql), 0o600))
+func (ts *twinStory) writeFile(name, sql string) {
+	testkit.FailOnError(ts.t, os.WriteFile(filepath.Join(ts.dir, name+".up.sql"), []byte(sql), 0o600))
 }
 
-func (s *twinStory) applyMigration(version int, m twinMigration) {
-	position := s.random.IntN(len(s.columns))
-	file, old, changed := fmt.Sprint(version, "_file"), s.columns[position], s.columns[position]
+func (ts *twinStory) applyMigration(version int, m twinMigration) {
+	position := ts.random.IntN(len(ts.columns))
+	file, old, changed := fmt.Sprint(version, "_file"), ts.columns[position], ts.columns[position]
 	if strings.Contains(m.sql, "{new}") {
 		changed = fmt.Sprint("col_", version)
-		s.columns = append(s.columns, changed)
+		ts.columns = append(ts.columns, changed)
 	}
 	if m.removesOld {
-		s.columns = slices.Delete(s.columns, position, position+1)
-		s.writers[changed] = s.writers[old]
+		ts.columns = slices.Delete(ts.columns, position, position+1)
+		ts.writers[changed] = ts.writers[old]
 	}
 	if m.isHarmless {
-		s.harmlessFiles = append(s.harmlessFiles, file)
+		ts.harmlessFiles = append(ts.harmlessFiles, file)
 	} else {
-		s.writers[changed] = append(s.writers[changed], file)
+		ts.writers[changed] = append(ts.writers[changed], file)
 	}
 
 	sql := strings.NewReplacer("{old}", old, "{new}", changed).Replace(m.sql)
-	s.t.Log(file, sql)
-	s.writeFile(file, sql)
-	clustertest.Exec(s.t, s.twinURL, sql)
-	clustertest.Exec(s.t, s.liveURL, sql, fmt.Sprint("UPDATE schema_migrations SET version = ", version))
+	ts.t.Log(file, sql)
+	ts.writeFile(file, sql)
+	clustertest.Exec(ts.t, ts.twinURL, sql)
+	clustertest.Exec(ts.t, ts.liveURL, sql, fmt.Sprint("UPDATE schema_migrations SET version = ", version))
 }
 
 // restoreRows returns the card or the question. It runs the plan of a card.
-func (s *twinStory) restoreRows(copyURL string) (shown string, isRestored bool) {
-	folder := migrate.Folder{Tool: migrate.GolangMigrate, Dir: s.dir}
+func (ts *twinStory) restoreRows(copyURL string) (shown string, isRestored bool) {
+	folder := migrate.Folder{Tool: migrate.GolangMigrate, Dir: ts.dir}
 	d := config.Database{
-		Name: "shop", Environment: "staging", URL: ops.Secret(s.liveURL),
+		Name: "shop", Environment: "staging", URL: ops.Secret(ts.liveURL),
 		Migrations: &config.Migrations{Tool: folder.Tool, Dir: folder.Dir},
 	}
 	cfg := config.Config{Databases: []config.Database{d}}
@@ -138,37 +138,37 @@ func (s *twinStory) restoreRows(copyURL string) (shown string, isRestored bool) 
 	runner.commands = wiredtest.Tools{
 		Targets:   []ops.Target{d.Target()},
 		Databases: map[string]command.Database{d.Name: {Provider: fakeProvider{}, Migrations: folder}},
-		Requests:  runner, Migrator: migrator, Statements: localCopyRunner{migrator.ForStatements(), s.t, copyURL},
+		Requests:  runner, Migrator: migrator, Statements: localCopyRunner{migrator.ForStatements(), ts.t, copyURL},
 	}.CommandSet()
 
-	clustertest.Exec(s.t, s.liveURL, "DROP SCHEMA IF EXISTS dbbot_migrations CASCADE")
-	shown = runner.showCardAndOutcome(s.t, "restore rows dbbot-look-7 shop invoices")
+	clustertest.Exec(ts.t, ts.liveURL, "DROP SCHEMA IF EXISTS dbbot_migrations CASCADE")
+	shown = runner.showCardAndOutcome(ts.t, "restore rows dbbot-look-7 shop invoices")
 	shown, _, _ = strings.Cut(shown, "It can be undone for a week.") // the outcome comes too late for a decision
 	return shown, len(runner.requests) > 0
 }
 
-func (s *twinStory) judgeAnswer(shown string, isRestored bool) {
+func (ts *twinStory) judgeAnswer(shown string, isRestored bool) {
 	isNamed := func(file string) bool { return strings.Contains(shown, file) }
-	if slices.ContainsFunc(s.harmlessFiles, isNamed) {
-		s.t.Errorf("got a warning of a harmless file:\n%s", shown)
+	if slices.ContainsFunc(ts.harmlessFiles, isNamed) {
+		ts.t.Errorf("got a warning of a harmless file:\n%s", shown)
 	}
 
 	if !isRestored {
 		isAskedFor := func(column string) bool {
-			return len(s.writers[column]) > 0 && strings.Contains(shown, "invoices."+column+" = <")
+			return len(ts.writers[column]) > 0 && strings.Contains(shown, "invoices."+column+" = <")
 		}
-		if !slices.ContainsFunc(s.columns, isAskedFor) {
-			s.t.Errorf("got no rows, and no question about a changed column:\n%s", shown)
+		if !slices.ContainsFunc(ts.columns, isAskedFor) {
+			ts.t.Errorf("got no rows, and no question about a changed column:\n%s", shown)
 		}
 		return
 	}
 
-	live, twin := clustertest.Connect(s.t, s.liveURL), clustertest.Connect(s.t, s.twinURL)
-	for _, column := range s.columns {
+	live, twin := clustertest.Connect(ts.t, ts.liveURL), clustertest.Connect(ts.t, ts.twinURL)
+	for _, column := range ts.columns {
 		sql := "SELECT array_agg(" + column + " ORDER BY id)::text FROM invoices"
-		differs := worldtest.QueryText(s.t, live, sql) != worldtest.QueryText(s.t, twin, sql)
-		if differs && !slices.ContainsFunc(s.writers[column], isNamed) {
-			s.t.Errorf("%s differs from its twin, and the card names no file that wrote it:\n%s", column, shown)
+		differs := worldtest.QueryText(ts.t, live, sql) != worldtest.QueryText(ts.t, twin, sql)
+		if differs && !slices.ContainsFunc(ts.writers[column], isNamed) {
+			ts.t.Errorf("%s differs from its twin, and the card names no file that wrote it:\n%s", column, shown)
 		}
 	}
 }
