@@ -74,7 +74,7 @@ func (r restoreCard) unconfirmedColumnsSection() *answer.Section {
 	}
 
 	if len(lines) > 0 {
-		lines = append(lines, answer.Textf("Has a migration or a script changed the values? Then request this instead: %v",
+		lines = append(lines, answer.Textf("Has a migration or a script changed the values? Then request: %v",
 			answer.LiteralSpan(r.plan.formatLineWithAssignments(assignments))))
 	}
 	return newSentenceSection("unconfirmed_columns", "Changed columns", ops.Warning, lines)
