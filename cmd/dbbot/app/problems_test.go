@@ -142,15 +142,20 @@ func (w *world) readOpenAlarms() (text string, _ error) {
 	return text, nil
 }
 
-func (w *world) readHomeTab() (string, error) {
+func (w *world) readHomeTab() (text string, err error) {
 	ana := ops.PersonID{Team: "T0DEMO", User: problemUser}
 	w.app.Bot.HandleHomeVisit(w.t.Context(), bot.HomeVisit{
 		Who: ana, IdempotencyKey: rand.Text(), ReceivedAt: time.Now(),
 	})
 
-	var home struct{ Blocks json.RawMessage }
-	err := json.Unmarshal(w.slack.Home(problemUser, w.slackAppID), &home)
-	return programtest.BlocksText(home.Blocks), err
+	// A redrawing that has begun later takes the place of this one, and may not have ended yet.
+	clustertest.WaitUntil(w.t, "the home tab is complete", func() bool {
+		var home struct{ Blocks json.RawMessage }
+		err = json.Unmarshal(w.slack.Home(problemUser, w.slackAppID), &home)
+		text = programtest.BlocksText(home.Blocks)
+		return !strings.Contains(text, "dbbot is still reading")
+	})
+	return text, err
 }
 
 func (w *world) readStatusAsAgent() (string, error) {
