@@ -4,6 +4,7 @@ package wiredtest
 
 import (
 	"cmp"
+	"context"
 	"log/slog"
 	"maps"
 
@@ -16,7 +17,11 @@ import (
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/parse"
+	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/backup/restore"
+	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/load"
 	"github.com/dbbot/dbbot/ops/task"
@@ -31,11 +36,19 @@ func (t Tools) Subjects() commands.Tools {
 	t.Endpoints = cmp.Or[incidents.EndpointReader](t.Endpoints, commandtest.FakeEndpoints{})
 	t.Rehearsals = cmp.Or[migrations.Rehearser](t.Rehearsals, commandtest.FakeRehearser{IsDisabled: true})
 	t.ReleaseRecords = cmp.Or[task.Store](t.ReleaseRecords, &tasktest.MemoryStore{})
+	t.Restores = cmp.Or[restores.Restorer](t.Restores, serverWithRoom{})
 
 	noStore := &commandtest.FakeRequiredBackups{HasNoStore: true}
 	t.RequiredBackups = cmp.Or[backups.RequiredBackupTaker](t.RequiredBackups, noStore)
 
 	return commands.NewTools(commands.Services(t))
+}
+
+// serverWithRoom finds no obstacle to any restore. It can only preview one.
+type serverWithRoom struct{ restores.Restorer }
+
+func (serverWithRoom) PreviewRestore(context.Context, string, backup.ID, service.Destination) (restore.Preview, error) {
+	return restore.Preview{}, nil
 }
 
 // CommandSet returns all commands.
