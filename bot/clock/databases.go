@@ -244,7 +244,8 @@ func (s *Scheduler) recheckDatabasesWithAlarms(ctx context.Context, alarms alarm
 			return observation.Database == d.Name
 		})
 		isAboutDatabase := func(a alarm.Alarm) bool {
-			return a.Kind != problem.TaskFailing && !a.Kind.Definition().HasOwnTask
+			kind := a.Kind.Definition()
+			return a.Kind != problem.TaskFailing && !kind.HasOwnTask && kind.Urgency != problem.Silent
 		}
 		return isDown || !slices.ContainsFunc(alarms.OpenAlarms(d.Name), isAboutDatabase)
 	})

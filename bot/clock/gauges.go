@@ -174,7 +174,7 @@ func (g *gauges) Collect(metrics chan<- prometheus.Metric) {
 			openAlarms[a.Kind] = 1
 		}
 		for _, rule := range problem.ListRules() {
-			if d.Watches(rule.Kind) {
+			if d.Watches(rule.Kind) && rule.Urgency != problem.Silent { // teams page on this metric
 				value := openAlarms[rule.Kind]
 				metrics <- prometheus.MustNewConstMetric(alarmDesc, prometheus.GaugeValue, value, d.Name,
 					string(rule.Kind))

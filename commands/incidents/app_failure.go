@@ -52,13 +52,28 @@ func (t Tools) CheckEndpointsAndFindCause(ctx context.Context, target ops.Target
 	return failure
 }
 
+// NewObservation returns a result without a problem. It names the endpoint that fails, and those that say nothing, so
+// that a healthy one does not end the alarm about another.
+func (a AppFailure) NewObservation(target ops.Target) problem.Problem {
+	observation := problem.EndpointFailing.AbsentFrom(target.Database)
+	for _, result := range a.EndpointAnswers {
+		switch result.Health.Severity {
+		case ops.Critical:
+			observation.Source = result.Address
+		case ops.Unknown:
+			observation.UnreadSources = append(observation.UnreadSources, result.Address)
+		}
+	}
+	return observation
+}
+
 // ObserveAppEndpoints reports a failing application to the alarms, with the same cause as a status. It returns false if no endpoint is
 // configured or none could be checked.
 func (t Tools) ObserveAppEndpoints(
 	ctx context.Context, target ops.Target,
 ) (observation problem.Problem, wasChecked bool) {
 	failure := t.CheckEndpointsAndFindCause(ctx, target)
-	observation = problem.Problem{Database: target.Database, Kind: problem.EndpointFailing}
+	observation = failure.NewObservation(target)
 	wasChecked = slices.ContainsFunc(failure.EndpointAnswers, func(a endpoint.CheckResult) bool { return a.Health.Severity != ops.Unknown })
 	summary, likeliest, fails := failure.describeFailure()
 	if !fails {

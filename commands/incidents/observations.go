@@ -28,7 +28,8 @@ func (t Tools) ObserveStatus(s postgres.Status) []problem.Problem {
 		return nil
 	}
 
-	// Hidden and untracked values never raise an alarm, so they must not keep one open either.
+	// Hidden and untracked values never raise an alarm, so they keep one open only if they were visible then.
+	seesSessions := s.Server.Value.SeesAllSessions && s.Activity.Value.UntrackedCount == 0
 	s.Activity.Value.Hidden, s.Activity.Value.UntrackedCount = 0, 0
 	s.Connections.Value.Hidden, s.Replication.Value.Hidden = 0, 0
 
@@ -54,13 +55,33 @@ func (t Tools) ObserveStatus(s postgres.Status) []problem.Problem {
 		}
 	}
 
-	observations = append(observations, t.observeFailingStatements(s.Target, withoutOwnRule))
+	observations = append(observations, t.observeFailingStatements(s, withoutOwnRule), t.observeRollbacks(s))
 	observations = append(observations, t.observeOtherFindings(s, withoutOwnRule, observations)...)
+	markSessionSource(observations, seesSessions)
+
 	history, hasHistory := s.MigrationHistory.Value.(migrate.History)
 	if hasHistory && s.MigrationHistory.Fault == nil {
 		observations = append(observations, observeMigrations(s.Target, history))
 	}
 	return observations
+}
+
+// allSessionsSource is the source of a problem that a role without pg_monitor might not see.
+const allSessionsSource = "all_sessions"
+
+var kindsOfSessions = []problem.Kind{problem.IdleInTransaction, problem.Overloaded, problem.ReplicationBehind}
+
+// markSessionSource keeps a lost privilege from ending the problems that it hides.
+func markSessionSource(observations []problem.Problem, seesSessions bool) {
+	for i, p := range observations {
+		switch {
+		case !slices.Contains(kindsOfSessions, p.Kind) && p.Topic != checks.LongestRunningTopic.ID:
+		case !seesSessions:
+			observations[i].UnreadSources = []string{allSessionsSource}
+		case p.IsOpen():
+			observations[i].Source = allSessionsSource
+		}
+	}
 }
 
 // findProblemAge returns 0 if the server does not know since when the condition holds.
@@ -83,25 +104,6 @@ func (t Tools) observeFinding(target ops.Target, condition problem.Kind, f ops.F
 		t.addFix(&observation, target, f.Fix)
 	case ops.Warning:
 		observation.Remark = f.Summary
-	}
-	return observation
-}
-
-// observeFailingStatements raises one alarm for all critical findings that stop customers. It has the fix of the first.
-func (t Tools) observeFailingStatements(target ops.Target, findings []ops.Finding) problem.Problem {
-	stopping := ops.Filter(findings, func(f ops.Finding) bool { return f.Severity == ops.Critical && f.StopsCustomers })
-	if len(stopping) == 0 {
-		unread := ops.Filter(findings, func(f ops.Finding) bool { return f.Severity == ops.Unknown })
-		return problem.Problem{
-			Database: target.Database, Kind: problem.StatementsFailing,
-			UnreadTopics: ops.Map(unread, func(f ops.Finding) string { return f.ID }),
-		}
-	}
-
-	observation := t.observeFinding(target, problem.StatementsFailing, stopping[0])
-	observation.Topic = stopping[0].ID
-	for _, f := range stopping[1:] {
-		observation.Summary += "; " + f.Summary
 	}
 	return observation
 }

@@ -167,6 +167,14 @@ func addAppFailures(v *answer.View, asker command.Asker, statuses ...DatabaseSta
 		v.Short.Notes = append(v.Short.Notes, answer.Textf("%s was not checked. %s", subject, advice))
 	}
 
+	lacksHistory := func(s DatabaseStatus) bool {
+		return s.Status.Down == nil && s.Status.Failures.LacksHistory && !s.isWatched
+	}
+	if asker.AtTerminal && slices.ContainsFunc(statuses, lacksHistory) {
+		const text = "Failing statements were not checked. That needs a running dbbot serve."
+		*v = v.WithNotes(answer.PlainText(text))
+	}
+
 	for _, status := range slices.Backward(statuses) {
 		if section, fails := status.buildAppFailureSection(asker); fails {
 			v.Parts = slices.Insert(v.Parts, 0, answer.Part{Section: &section})

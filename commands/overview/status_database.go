@@ -31,6 +31,7 @@ type DatabaseStatus struct {
 
 	localMigrations string // see Tools.DescribeLocalMigrations
 
+	isWatched     bool // a running instance checks it, and stores its problems
 	hasOnlyServer bool // all other fields are not read yet
 }
 
@@ -87,6 +88,7 @@ func (t Tools) ReadDatabaseStatus(ctx context.Context, asker command.Asker, targ
 
 	now := t.repeatChecks(s, releases)
 	now.Results = append(now.Results, providerLimits.CheckLimits(target.Database)...)
+	s.isWatched = t.readRecords().IsCurrent()
 	s.problems = t.Problems.List(ctx, t.readRecords(), now)
 
 	asker.PartialAnswer.SetReport(statusQuestion, target, s.BuildReport)
@@ -125,7 +127,7 @@ func (t Tools) repeatChecks(s DatabaseStatus, releases []ops.Finding) problems.R
 
 	now.SetBackups(s.backups)
 	if s.isAppChecked() && !s.appFailure.IsFailing() {
-		now.CloseProblem(problem.EndpointFailing)
+		now.Results = append(now.Results, s.appFailure.NewObservation(s.Target))
 	}
 
 	live := ops.Filter(releases, func(f ops.Finding) bool { return f.ID == "app_release" })

@@ -81,10 +81,13 @@ func (t Tools) ReadRecords(ctx context.Context, targets ...ops.Target) (r Record
 		func() { r.failures, failuresErr = t.Failures.ListLastFailures(ctx, names, paths) })
 
 	r.Err = cmp.Or(alarmsErr, failuresErr, releasesErr)
-	if r.alarms.CheckFreshness() != nil { // no instance has been able to end them
-		r.alarms = alarm.State{ReadAt: r.alarms.ReadAt}
-	}
 	return r
+}
+
+// IsCurrent reports whether an instance has checked the databases lately. Older problems still count, because nothing
+// has shown their end.
+func (r Records) IsCurrent() bool {
+	return !r.alarms.CheckedAt.IsZero() && r.alarms.CheckFreshness() == nil
 }
 
 // FindProblem finds a problem that a background check has opened.

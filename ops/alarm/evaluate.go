@@ -176,7 +176,8 @@ func (e *evaluator) updateAlarm(open *openAlarm, observation problem.Problem) {
 		open.Problem, open.LastSeenAt, open.GoodSince = observation, e.now, nil
 		return
 	}
-	if slices.Contains(observation.UnreadTopics, open.Topic) {
+
+	if !e.recordRecovery(open, observation) {
 		return
 	}
 

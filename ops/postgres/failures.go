@@ -17,6 +17,8 @@ type Failures struct {
 	Transactions FailingTransactions
 	Stopped      []StoppedStatement // the most likely to fail comes first
 
+	LacksHistory bool // this process has not read the database for long enough to find a failure
+
 	// Package load fills these in.
 	Statements []StoppedStatement // those of Stopped that belong to the application, with their texts and errors
 	Request    string             // the change after which the failures began, such as "#12"; may be empty
@@ -25,6 +27,7 @@ type Failures struct {
 // StoppedStatement has no successes, or far fewer than before.
 type StoppedStatement struct {
 	ID           int64     // queryid in pg_stat_statements
+	TextHash     int64     // see StatementAttempt; 0 if no session was seen with it
 	Since        time.Time // of the first read that lacked its calls
 	UsualRate    float64   // calls a minute; 0 if unknown
 	SuccessCount int64     // since it stopped
@@ -85,10 +88,11 @@ const (
 
 // failureHistory has what earlier reads say about rollbacks and calls.
 type failureHistory struct {
-	rollbacks  rollbackHistory
-	statements map[int64]*callHistory
-	previous   timedValue[Statements]
-	idsByText  map[int64]int64 // by the hash of a text with which a statement has succeeded
+	firstReadAt time.Time
+	rollbacks   rollbackHistory
+	statements  map[int64]*callHistory
+	previous    timedValue[Statements]
+	idsByText   map[int64]int64 // by the hash of a text with which a statement has succeeded
 }
 
 // callHistory is the past of one statement.
@@ -115,7 +119,11 @@ func (fh *failureHistory) findFailures(status *Status, now time.Time) Failures {
 	}
 
 	transactions := fh.rollbacks.findFailing()
-	return Failures{Transactions: transactions, Stopped: fh.listStopped(transactions, now)}
+	fh.firstReadAt = cmp.Or(fh.firstReadAt, now)
+	return Failures{
+		Transactions: transactions, Stopped: fh.listStopped(transactions, now),
+		LacksHistory: now.Sub(fh.firstReadAt) < minFailingPeriod,
+	}
 }
 
 func (fh *failureHistory) recordCalls(current Statements, now time.Time) {
@@ -232,8 +240,15 @@ func (fh *failureHistory) listStopped(failing FailingTransactions, now time.Time
 		allAttempts += history.countFailedAttempts()
 	}
 
+	textsByID := map[int64]int64{}
+	for text, id := range fh.idsByText {
+		textsByID[id] = text
+	}
+
 	for id, history := range fh.statements {
-		statement := StoppedStatement{ID: id, Since: history.stoppedSince, SuccessCount: history.successCount}
+		statement := StoppedStatement{
+			ID: id, TextHash: textsByID[id], Since: history.stoppedSince, SuccessCount: history.successCount,
+		}
 		if history.regularPeriods >= minRegularPeriods {
 			statement.UsualRate = history.usualRate.predict(time.Minute)
 		}

@@ -27,3 +27,17 @@ var StatementsFailing = declare(Definition{
 	NeedsQueries: true,
 	Question:     "status",
 })
+
+// RollbacksUnusual stays out of the channel, because a release that handles duplicates looks the same.
+var RollbacksUnusual = declare(Definition{
+	Kind:         "rollbacks",
+	Rank:         186,
+	Urgency:      Silent,
+	Name:         "Rollbacks",
+	Headline:     "Transactions are rolled back on %s",
+	Past:         "Unusually many transactions were rolled back",
+	Rule:         "rollbacks are unusual, and dbbot can name no failing statement (only in the status)",
+	NeedsQueries: true,
+	ShownBy:      "throughput",
+	Question:     "status",
+})

@@ -35,6 +35,14 @@ type Problem struct {
 	Topic        string   `json:",omitempty"`
 	UnreadTopics []string `json:"-"`
 
+	// Source may name what has shown the problem. A check that could not read that does not close it.
+	Source        string   `json:",omitempty"`
+	UnreadSources []string `json:"-"`
+
+	// A problem with a Failure is closed only if the Traffic of a later check shows a recovery.
+	Failure *Failure `json:",omitempty"`
+	Traffic *Traffic `json:"-"`
+
 	// Culprit identifies what causes the problem, such as a transaction. If RaiseDelay is set, the problem counts only
 	// when the same culprit has caused it for that long. Checks without the problem may lie in between.
 	Culprit    string        `json:",omitempty"`
@@ -45,6 +53,8 @@ type Problem struct {
 	// These fields are for the kind BackupUnusual. They say what an approver's answer is about.
 	NewestBackup string   `json:",omitempty"` // empty if no answer helps
 	LostTables   []string `json:",omitempty"`
+
+	EmptiedTables []string `json:",omitempty"` // for the kind DataWiped; with their schemas
 
 	// These fields are for derived kinds, which are not stored.
 	Title string     `json:"-"` // replaces the kind's headline
@@ -61,6 +71,9 @@ const (
 	// UnexplainedTopic means that no release or migration explains a failing application.
 	UnexplainedTopic = "unexplained"
 )
+
+// MaxNamedLostTables is how many of its LostTables an alarm names. With more, nobody may call the loss regular.
+const MaxNamedLostTables = 15
 
 // IsOpen reports whether the check has found something wrong.
 func (p Problem) IsOpen() bool { return p.Summary != "" }

@@ -1,8 +1,6 @@
 package problem
 
 import (
-	"slices"
-
 	"github.com/dbbot/dbbot/ops"
 )
 
@@ -13,11 +11,15 @@ func Recheck(known, results []Problem) (open []Problem) {
 		result, isChecked := ops.Find(results, p.IsSame)
 
 		switch {
-		case !isChecked, slices.Contains(result.UnreadTopics, p.Topic):
+		case !isChecked:
 			open = append(open, p)
 		case result.Confirms(p):
 			result.Since = p.Since
 			open = append(open, result)
+		default:
+			if _, hasRecovered := result.JudgeRecovery(p); !hasRecovered {
+				open = append(open, p)
+			}
 		}
 	}
 	return open

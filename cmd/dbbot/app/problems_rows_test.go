@@ -26,6 +26,11 @@ var problemRows = map[problem.Kind]problemRow{
 			"SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = '{shop}'"),
 		repair: onServer("ALTER DATABASE {shop} ALLOW_CONNECTIONS true"),
 	},
+	problem.RollbacksUnusual: {
+		pattern: "rolled back|rollbacks rose",
+		cause:   rollBackUntilNoticed,
+		repair:  commitTransactions,
+	},
 	problem.LimitReached: {
 		pattern:  "storage limit",
 		settings: []string{withNeon},

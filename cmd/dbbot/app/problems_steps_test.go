@@ -1,12 +1,14 @@
 package app
 
 import (
+	"context"
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -198,5 +200,20 @@ func startNeon(w *world) {
 func useStoragePercent(percent int64) problemStep {
 	return func(w *world) {
 		w.neon.SetUsage(emulator.NeonUsage{BranchSize: percent << 20, BranchSizeLimit: 100 << 20})
+	}
+}
+
+func commitTransactions(w *world) { w.exec(slices.Repeat([]string{"SELECT 1"}, 5000)...) }
+
+// rollBackUntilNoticed takes a minute, because a shorter burst is no problem.
+func rollBackUntilNoticed(w *world) {
+	commitTransactions(w)
+	w.runChecks()
+
+	ctx, cancel := context.WithTimeout(w.t.Context(), programtest.WaitTimeout)
+	defer cancel()
+	for !w.hasAlarm() && ops.Sleep(ctx, 5*time.Second) {
+		w.exec(slices.Repeat([]string{"BEGIN; ROLLBACK"}, 200)...)
+		w.runChecks()
 	}
 }

@@ -16,8 +16,7 @@ var FailingStatementsTopic = ops.Topic{ID: "failing_statements", Title: "Failing
 const askForError = "Find the error in the application's log, and paste it after `/db`."
 
 // CheckFailures says whether the statements of the application still succeed. If it cannot name one that fails, its
-// topic is ThroughputTopic. It is critical only if PostgreSQL has confirmed an error, because an import that skips
-// duplicates can look like an outage.
+// topic is ThroughputTopic. That is only a warning, because an import that skips duplicates can look like an outage.
 func CheckFailures(failures postgres.Failures, limits postgres.Thresholds) ops.Finding {
 	if len(failures.Statements) > 0 {
 		return describeFailingStatements(failures, limits)
@@ -44,7 +43,9 @@ func addFailingStatements(findings []ops.Finding, failures postgres.Failures, t 
 
 func describeFailingStatements(failures postgres.Failures, limits postgres.Thresholds) ops.Finding {
 	statement := failures.Statements[0]
-	f := ops.Finding{Topic: FailingStatementsTopic, Severity: ops.Warning, Fix: ops.Words(askForError)}
+	f := ops.Finding{
+		Topic: FailingStatementsTopic, Severity: ops.Critical, StopsCustomers: true, Fix: ops.Words(askForError),
+	}
 
 	outcome := "has not succeeded"
 	if statement.SuccessCount > 0 {
@@ -60,7 +61,6 @@ func describeFailingStatements(failures postgres.Failures, limits postgres.Thres
 
 	switch {
 	case statement.Error != "":
-		f.Severity, f.StopsCustomers = ops.Critical, true
 		facts = append(facts, "PostgreSQL refuses it: "+statement.Error+".")
 		if known, _ := errorcause.FindStatementError(statement.Error); known.Kind != nil {
 			f.Fix = ops.Words(known.Fix)
@@ -99,6 +99,12 @@ func describeRequest(failures postgres.Failures) string {
 func describeRollbacks(failing postgres.FailingTransactions) string {
 	return fmt.Sprintf("%s of the transactions were rolled back in the last %s, usually %s",
 		formatShare(failing.RollbackPercent()), failing.Period, formatShare(failing.UsualPercent()))
+}
+
+// DescribeRollbackShare names no period, so it stays true in a stored problem.
+func DescribeRollbackShare(failing postgres.FailingTransactions) string {
+	return fmt.Sprintf("rollbacks rose to %s of the transactions, usually %s",
+		formatShare(failing.RollbackPercent()), formatShare(failing.UsualPercent()))
 }
 
 // formatShare keeps small shares apart.

@@ -48,8 +48,8 @@ func TestEachAlarmConditionIsDetectedOnRealServer(t *testing.T) {
 		status := reader.Status(t.Context(), "orders")
 		observations := incidentTools.ObserveStatus(status)
 		ofOwnRules := ops.Filter(observations, func(p problem.Problem) bool { return !p.Kind.Definition().IsPerTopic })
-		if len(ofOwnRules) != 10 {
-			t.Fatalf("got %d observations, want 10: %+v; %v", len(ofOwnRules), ofOwnRules, status.Down)
+		if len(ofOwnRules) != 11 {
+			t.Fatalf("got %d observations, want 11: %+v; %v", len(ofOwnRules), ofOwnRules, status.Down)
 		}
 		for _, s := range observations {
 			if s.Summary != "" {
