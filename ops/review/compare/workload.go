@@ -13,6 +13,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/catalog/ownership"
+	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/review/probe"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
@@ -21,6 +22,8 @@ import (
 const (
 	// maxStatements limits the statements that are planned twice for each rehearsal.
 	maxStatements = 1000
+	// maxPreferredNames limits the work of the real server, which searches each text for each name.
+	maxPreferredNames = 20
 	// maxStatementLength omits bulk inserts and similar texts, in characters.
 	maxStatementLength = 32 << 10
 )
@@ -35,6 +38,25 @@ type Workload struct {
 	HiddenCount  int                 // further statements, whose texts dbbot's role may not read
 	SearchPaths  map[string]string   // of the roles that have their own
 	UnreadReason string              // a sentence if pg_stat_statements could not be read
+
+	PreferredNames []string // see ReadWorkload
+	UnlistedCount  int      // statements beyond the limits that contain one of these names
+}
+
+// countUnknownUses returns how many statements may use the tables, although dbbot does not have their texts.
+func (w Workload) countUnknownUses(tables []string) int {
+	isOther := func(table string) bool { return !slices.Contains(w.PreferredNames, table) }
+	if slices.ContainsFunc(tables, isOther) {
+		return w.HiddenCount + max(0, w.Total-len(w.Statements))
+	}
+	return w.HiddenCount + w.UnlistedCount
+}
+
+var unusualCharacters = lazyregexp.New(`\W+`)
+
+// newNamePattern returns a pattern for LIKE that matches a text in lower case with the name. It may match too much.
+func newNamePattern(name string) string {
+	return "%" + strings.ToLower(unusualCharacters.ReplaceAllString(name, "%")) + "%"
 }
 
 // listActiveRoles returns nothing if some statements are unknown.
@@ -64,8 +86,10 @@ type Usage struct {
 }
 
 // ReadWorkload only reads, and is the one function of this package for the real database. The session's search path
-// must be pg_catalog.
-func ReadWorkload(ctx context.Context, conn connect.RowQuerier, history ownership.HistoryTable) (workload Workload) {
+// must be pg_catalog. If there are too many statements, it prefers those that name one of the relations.
+func ReadWorkload(
+	ctx context.Context, conn connect.RowQuerier, history ownership.HistoryTable, relations ...string,
+) (workload Workload) {
 	const extensionSchemaSQL = `SELECT /* dbbot */ extnamespace::regnamespace::text FROM pg_extension WHERE extname = 'pg_stat_statements'`
 
 	var schema string
@@ -77,7 +101,10 @@ func ReadWorkload(ctx context.Context, conn connect.RowQuerier, history ownershi
 	if err == nil {
 		sql := strings.ReplaceAll(workloadSQL, "{{schema}}", schema)
 		historyPattern := ownership.HistoryStatementPattern(history)
-		err = conn.QueryRow(ctx, sql, maxStatements, maxStatementLength, historyPattern).Scan(&workload)
+		relations = relations[:min(len(relations), maxPreferredNames)]
+		patterns := ops.Map(relations, newNamePattern)
+		err = conn.QueryRow(ctx, sql, maxStatements, maxStatementLength, historyPattern, patterns).Scan(&workload)
+		workload.PreferredNames = relations
 	}
 	if err != nil {
 		return Workload{UnreadReason: "pg_stat_statements could not be read."}
@@ -116,8 +143,8 @@ type LiveStatement struct {
 
 func compareStatements(workload Workload, before, after []outcome, changedTables []string) StatementReport {
 	report := StatementReport{Total: workload.Total, HiddenCount: workload.HiddenCount, UnreadReason: workload.UnreadReason}
-	if len(changedTables) > 0 { // their texts are unknown
-		report.Skipped = workload.HiddenCount + max(0, workload.Total-len(workload.Statements))
+	if len(changedTables) > 0 {
+		report.Skipped = workload.countUnknownUses(changedTables)
 	}
 
 	for i, recorded := range workload.Statements {

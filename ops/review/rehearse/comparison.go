@@ -29,7 +29,8 @@ const comparedCode = "the application's statements and functions"
 // readWorkload reads the application's statements. The role of the migrations usually sees only its own ones, so the
 // role that monitors the database is asked too.
 func (r *rehearsalRun) readWorkload(ctx context.Context) compare.Workload {
-	own := compare.ReadWorkload(ctx, r.real, r.real.history)
+	relations := lint.MentionedRelations(r.steps)
+	own := compare.ReadWorkload(ctx, r.real, r.real.history, relations...)
 	if own.HiddenCount == 0 || r.options.MonitorURL == "" || r.options.MonitorURL == r.options.URL {
 		return own
 	}
@@ -41,7 +42,7 @@ func (r *rehearsalRun) readWorkload(ctx context.Context) compare.Workload {
 	defer connect.Close(conn)
 
 	settings := map[string]string{"search_path": "pg_catalog", "statement_timeout": milliseconds(readTimeout), "transaction_read_only": "on"}
-	all := compare.ReadWorkload(ctx, connect.Reader{Conn: conn, Settings: settings}, r.real.history)
+	all := compare.ReadWorkload(ctx, connect.Reader{Conn: conn, Settings: settings}, r.real.history, relations...)
 	if all.UnreadReason == "" && all.Total >= own.Total {
 		return all
 	}
