@@ -42,6 +42,10 @@ type Verification struct {
 
 	// NotRestoredReason says why the backup was only read, although it should have been restored. Notes has it too.
 	NotRestoredReason string `json:",omitempty"`
+	// Untested names what the test restore has left out, because its server lacked something. Notes has the reasons.
+	Untested []string `json:",omitempty"`
+	// RestoreWarning says what the test restore had, and a real restore would lack. Notes has it too.
+	RestoreWarning string `json:",omitempty"`
 	// IncompleteTables are tables whose rows a restore does not bring back. Each of them is also in Problems.
 	IncompleteTables []string `json:"Missing,omitempty"`
 	// IncompleteOtherTables are such tables of extensions and of the provider. They say nothing about the backup, so they are not in Problems.
@@ -82,6 +86,14 @@ func (b Backup) PassedVerification() bool {
 func (b Backup) IsVerified() bool {
 	return b.PassedVerification() && b.LastVerification.Method != VerifyByChecksum
 }
+
+// IsTestRestored reports whether the backup has passed a test restore. Only then do messages call it verified.
+func (b Backup) IsTestRestored() bool {
+	return b.PassedVerification() && b.LastVerification.Method == VerifyByRestoring
+}
+
+// IsOnlyRead reports whether dbbot has read the whole backup without a problem, but has not restored it.
+func (b Backup) IsOnlyRead() bool { return b.IsVerified() && !b.IsTestRestored() }
 
 // FindNewestVerified returns the newest verified backup. If there is none, it returns the newest one with the right checksum, or nil.
 // backups are newest first.

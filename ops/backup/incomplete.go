@@ -18,6 +18,7 @@ type IncompleteObject struct {
 	// replace the live database.
 	ProtectsData bool `json:"-"`
 	IsExtension  bool `json:"-"`
+	LacksLocale  bool `json:"-"` // the server has substituted it
 	// IsOutsideApplication means that the object belongs to the provider, to an extension or to dbbot.
 	IsOutsideApplication bool `json:"-"`
 }

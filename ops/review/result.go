@@ -31,7 +31,7 @@ type Evidence struct {
 // Unchecked says why evidence is missing.
 type Unchecked struct {
 	DistrustReason    string // why no database got the SQL
-	NoRehearsalReason string // why a configured rehearsal was not begun
+	NoRehearsalReason string // why no rehearsal was begun
 	FactsErr          error  // why the sizes and the use of the tables are unknown
 }
 

@@ -146,6 +146,7 @@ func newAppWithSharedParts(cfg config.Config, log *slog.Logger) (*App, error) {
 	}
 	a.machine = scratchserver.NewMachine(cfg.UsesTemporaryServer())
 	a.rehearser.Machine, a.Backups.Machine = a.machine, a.machine
+	a.Backups.Log = log
 
 	var err error
 	databases := cfg.PostgresDatabases()

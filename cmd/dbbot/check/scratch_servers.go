@@ -67,6 +67,11 @@ func (ic installationChecker) checkRehearsalServer(
 	case choice.Kind == scratchserver.Live:
 		report.addNote("on the live server, where they share its disk and need a role with CREATEDB", "")
 		report.addObstacle(choice.Obstacle)
+		if choice.Obstacle.MissingLocale != "" {
+			report.addNote("without such a role, on a temporary server with another locale", "")
+		}
+	default:
+		report.addNote("off, so no plan is tried or green", "Set rehearse: true under migrations in dbbot.yml.")
 	}
 }
 
@@ -81,9 +86,15 @@ func (c checkReport) addChoiceError(err error) {
 
 // addObstacle says why a job uses no temporary server. obstacle may be nil.
 func (c checkReport) addObstacle(obstacle *scratchserver.Obstacle) {
-	if obstacle != nil {
-		c.addNote("no temporary server: "+strings.TrimSuffix(obstacle.Message, "."), obstacle.Hint)
+	if obstacle == nil {
+		return
 	}
+
+	subject := "no temporary server: "
+	if obstacle.IsOfExtension() {
+		subject = "no temporary server with all extensions: "
+	}
+	c.addNote(subject+strings.TrimSuffix(obstacle.Message, "."), obstacle.Hint)
 }
 
 // ListObstacles returns what keeps the configured jobs from using a temporary server. It omits the jobs that cannot be

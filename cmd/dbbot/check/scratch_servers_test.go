@@ -63,7 +63,7 @@ func TestCheckNamesServerOfRehearsals(t *testing.T) {
 	}{
 		{machine, config.RehearseSchema, "OK: on a temporary PostgreSQL"},
 		{nil, config.RehearseSchema, "note: no temporary server: temporary_server is false"},
-		{machine, config.RehearseNever, ""},
+		{machine, config.RehearseNever, "note: off, so no plan is tried"},
 	} {
 		migrations := &config.Migrations{Tool: "prisma", Rehearse: tt.rehearse}
 		d := config.Database{Name: "shop", URL: url, Migrations: migrations}

@@ -51,7 +51,7 @@ func (p prompter) installIfWanted(obstacle *scratchserver.Obstacle) (isInstalled
 	}
 	p.printParagraph(explanation)
 
-	if !p.askNoYes("  " + installer.String() + "\nRun this now?") {
+	if !p.askYesNo("  " + installer.String() + "\nRun this now?") {
 		return false
 	}
 	err := installer.Run(p.ctx, p.process.Stderr)

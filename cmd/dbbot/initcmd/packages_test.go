@@ -45,7 +45,8 @@ func TestPackagesAreInstalledOnlyAfterYes(t *testing.T) {
 		questions     int
 	}{
 		{"", "", 1},
-		{"\ny\n", "", 1},
+		{"n\ny\n", "", 1},
+		{"\nn\n", "postgresql-17\n", 2},
 		{"y\nn\ny\n", "postgresql-17\n", 2},
 		{"y\ny\ny\ny\n", "postgresql-17\npostgresql-17-pgvector\n", 3}, // the third installation fails
 	} {

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -80,6 +81,8 @@ func OriginOf(r approval.Request) Origin {
 type Service struct {
 	// Machine runs temporary servers for verifications. It may be nil. Set it before any use.
 	Machine *scratchserver.Machine
+	// Log may be nil. Set it before any use.
+	Log *slog.Logger
 
 	databases map[string]Database
 	stateURL  func() ops.Secret // returns the URL of the database with dbbot's own tables; nil at a terminal

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -32,13 +33,16 @@ func (s *Service) verifyOnChosenServer(
 			v.NotRestoredReason += " " + reason
 			v.Notes = append(v.Notes, reason)
 		}
+		if v.NotRestoredReason == "" {
+			choice.LogFallback(s.Log, "verification", database)
+		}
 		return err
 	}
 
 	started := time.Now()
 	need := s.newVerifyNeed(ctx, database, source.Backup.Manifest)
 	need.IsInBackground = true
-	err := s.Machine.Use(ctx, need, verifyOn)
+	err := s.useVerifyServer(ctx, database, source.Backup.Manifest, need, verifyOn)
 
 	hasServerFailed := errors.Is(err, verify.ErrTemporaryServer) || errors.Is(err, scratchserver.ErrDiskFull)
 	if hasServerFailed && ctx.Err() == nil {
@@ -51,6 +55,39 @@ func (s *Service) verifyOnChosenServer(
 	}
 	v.Took = time.Since(started)
 	return v, err
+}
+
+// useVerifyServer calls work with the server that tests the most. If only an extension keeps a backup from the
+// temporary server, and the live one cannot restore it, the temporary one tests it without that extension.
+func (s *Service) useVerifyServer(
+	ctx context.Context, database string, m backup.Manifest, need scratchserver.Need,
+	work func(context.Context, scratchserver.Choice) error,
+) error {
+	var gap *scratchserver.Obstacle
+	err := s.Machine.Use(ctx, need, func(ctx context.Context, choice scratchserver.Choice) error {
+		if choice.Obstacle.IsOfExtension() && !s.canVerifyOn(ctx, database, m, choice) {
+			gap = choice.Obstacle
+			return nil
+		}
+		return work(ctx, choice)
+	})
+	if gap == nil {
+		return err
+	}
+
+	need.Extensions = ops.Map(need.Extensions, func(e scratchserver.Extension) scratchserver.Extension {
+		e.IsRequired = false
+		return e
+	})
+	return s.Machine.Use(ctx, need, func(ctx context.Context, choice scratchserver.Choice) error {
+		choice.Obstacle = cmp.Or(choice.Obstacle, gap)
+		return work(ctx, choice)
+	})
+}
+
+func (s *Service) canVerifyOn(ctx context.Context, database string, m backup.Manifest, c scratchserver.Choice) bool {
+	finding, err := preflight.CheckVerifiability(ctx, m, s.newVerifyTarget(database, Origin{}, c))
+	return err == nil && finding.Severity == ops.OK
 }
 
 // DescribeObstacle says why a verification uses no temporary server, and what to do about it.
@@ -68,6 +105,7 @@ func (s *Service) newVerifyNeed(ctx context.Context, database string, m backup.M
 	need := s.newScratchNeed(ctx, database, m)
 	need.HasSeparateServer = s.hasSeparateServer(ctx, database, m)
 	need.AcceptsNewer = true
+	need.AcceptsOtherLocale = true
 	need.Roles = append(need.Roles, readingRole)
 	need.Bytes += fetch.EstimateUnpackedBytes(m.Archive) // both prefer the same folders
 	return need
@@ -109,18 +147,19 @@ func (s *Service) hasSeparateServer(ctx context.Context, database string, m back
 }
 
 // CheckVerification finds out how a backup that is taken now would be verified. preview is the result of Preflight. The
-// finding has no title. The obstacle is nil unless the live server is chosen.
+// finding has no title. The obstacle is nil unless a temporary server is missing, or lacks an extension.
 func (s *Service) CheckVerification(
 	ctx context.Context, database string, preview dump.Preview,
 ) (finding ops.Finding, obstacle *scratchserver.Obstacle, _ error) {
 	manifest := newExpectedManifest(database, preview)
 	need := s.newVerifyNeed(ctx, database, manifest)
 
-	err := s.Machine.Use(ctx, need, func(ctx context.Context, choice scratchserver.Choice) (err error) {
+	check := func(ctx context.Context, choice scratchserver.Choice) (err error) {
 		obstacle = choice.Obstacle
 		finding, err = preflight.CheckVerifiability(ctx, manifest, s.newVerifyTarget(database, Origin{}, choice))
 		return err
-	})
+	}
+	err := s.useVerifyServer(ctx, database, manifest, need, check)
 	return finding, obstacle, err
 }
 

@@ -194,7 +194,8 @@ func TestOnlyExtensionsThatRowsMayNeedRequireAnotherServer(t *testing.T) {
 
 	for sql, isTemporary := range map[string]bool{
 		"CREATE EXTENSION dblink; CREATE VIEW links AS SELECT dblink_get_connections()": true,
-		"CREATE EXTENSION earthdistance CASCADE; CREATE TABLE places (at earth)":        false,
+		"CREATE EXTENSION earthdistance CASCADE; CREATE TABLE places (at earth)":        true,
+		"CREATE EXTENSION xml2; CREATE VIEW valid AS SELECT xml_valid('')":              false,
 	} {
 		d := newShopDatabase(t)
 		clustertest.Exec(t, d.LiveURL.Reveal(), sql)
@@ -204,6 +205,30 @@ func TestOnlyExtensionsThatRowsMayNeedRequireAnotherServer(t *testing.T) {
 		isComplete := v.Method == backup.VerifyByRestoring && len(v.IncompleteObjects) == 0
 		if !isComplete || (v.Server == temporaryServerName) != isTemporary {
 			t.Errorf("%s: verification = %+v, want a restore without differences; temporary: %v", sql, v, isTemporary)
+		}
+	}
+}
+
+func TestVerificationNamesWhatItHasNotTestedAndWhatARestoreWouldLack(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	machine := newMachine(t)
+
+	for _, tt := range []struct{ sql, wantUntested, wantWarning string }{
+		{"CREATE EXTENSION citext; CREATE TABLE people (name citext)", "", ""},
+		{"CREATE EXTENSION earthdistance CASCADE; CREATE TABLE places (at earth)", "", "extension earthdistance"},
+		{"CREATE EXTENSION xml2; CREATE VIEW valid AS SELECT xml_valid('')", "view public.valid", "extension xml2"},
+		{"CREATE EXTENSION postgres_fdw", "extension postgres_fdw", "extension postgres_fdw"},
+	} {
+		d := newShopWithRestoreRole(t, "CREATEDB")
+		clustertest.Exec(t, d.LiveURL.Reveal(), tt.sql)
+
+		v := takeAndVerifyOn(t, machine, d)
+
+		has := func(got, want string) bool { return strings.Contains(got, want) && (got == "") == (want == "") }
+		namesBoth := has(strings.Join(v.Untested, ", "), tt.wantUntested) && has(v.RestoreWarning, tt.wantWarning)
+		if v.Method != backup.VerifyByRestoring || !namesBoth {
+			t.Errorf("%+v: verification = %+v", tt, v)
 		}
 	}
 }

@@ -22,7 +22,27 @@ const prepareTimeout = 2 * time.Minute
 
 // superuserExtensions are the extensions that only a superuser may create, and that give their users no access to
 // files, programs or other servers. The login creates the trusted extensions itself.
-var superuserExtensions = []string{"vector", "postgis"}
+var superuserExtensions = []string{
+	"autoinc", "bloom", "earthdistance", "insert_username", "intagg", "moddatetime", "postgis", "refint", "sslinfo",
+	"vector",
+}
+
+// monitoringExtensions are like superuserExtensions, but only report on the server. Most databases have one and no
+// object that uses it, so a server gets them only if its job requires them.
+var monitoringExtensions = []string{
+	"amcheck", "pg_buffercache", "pg_freespacemap", "pg_stat_statements", "pg_visibility", "pgrowlocks", "pgstattuple",
+}
+
+// prerequisitesByExtension has the trusted extensions that the superuser must create before another one.
+var prerequisitesByExtension = map[string]string{"earthdistance": "cube"}
+
+func (e Extension) isCreatedBySuperuser() bool {
+	return slices.Contains(superuserExtensions, e.Name) || e.IsRequired && slices.Contains(monitoringExtensions, e.Name)
+}
+
+func (n Need) findExtension(name string) (_ Extension, isInstalled bool) {
+	return ops.Find(n.Extensions, func(e Extension) bool { return e.Name == name })
+}
 
 // prepareCluster does all the superuser's work, before any SQL of a file or a backup runs.
 // Its error may be an *Obstacle.
@@ -79,7 +99,10 @@ func selectSuperuserExtensions(ctx context.Context, conn *pgx.Conn, major int, n
 		isTrusted, isAvailable := isTrustedByName[e.Name]
 		switch {
 		case isTrusted:
-		case isAvailable && slices.Contains(superuserExtensions, e.Name):
+		case isAvailable && e.isCreatedBySuperuser():
+			if prerequisite, exists := need.findExtension(prerequisitesByExtension[e.Name]); exists {
+				selected = append(selected, prerequisite)
+			}
 			selected = append(selected, e)
 		case e.IsRequired:
 			return nil, newExtensionObstacle(e.Name, major, isAvailable)
@@ -97,7 +120,8 @@ func selectSuperuserExtensions(ctx context.Context, conn *pgx.Conn, major int, n
 func newExtensionObstacle(name string, major int, isAvailable bool) *Obstacle {
 	shown := ops.PrintableName(name)
 	if isAvailable {
-		return &Obstacle{Message: "Only a superuser may create the extension " + shown + " on a temporary server."}
+		message := "Only a superuser may create the extension " + shown + " on a temporary server."
+		return &Obstacle{Message: message, RefusedExtension: name}
 	}
 
 	obstacle := &Obstacle{
@@ -109,6 +133,10 @@ func newExtensionObstacle(name string, major int, isAvailable bool) *Obstacle {
 
 // checkLocales returns an *Obstacle unless PostgreSQL accepts the locales.
 func checkLocales(ctx context.Context, conn *pgx.Conn, need Need) error {
+	if need.AcceptsOtherLocale {
+		return nil
+	}
+
 	locale := need.Locale
 	definitionsByName := map[string]string{}
 	for _, name := range append([]string{locale.Collation, locale.Ctype}, need.OtherLocales...) {

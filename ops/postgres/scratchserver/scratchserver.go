@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/scratchdb"
@@ -26,6 +27,8 @@ type Need struct {
 
 	Major        int
 	AcceptsNewer bool // a newer major version is good enough
+
+	AcceptsOtherLocale bool // the job substitutes the locales that the machine lacks
 
 	Locale        scratchdb.Locale
 	OtherLocales  []string // of the C library, which columns or indexes use
@@ -62,7 +65,14 @@ type Choice struct {
 
 	FreeBytes int64 // that the job may fill
 
-	Obstacle *Obstacle // why no temporary server is used; nil unless Kind is Live
+	Obstacle *Obstacle // why no temporary server has all that the job needs; always set if Kind is Live
+}
+
+// LogFallback logs that a job uses the live server, and why. It does nothing for another server, or without a log.
+func (c Choice) LogFallback(log *slog.Logger, job, database string) {
+	if c.Kind == Live && log != nil {
+		log.Warn(job+": fallback to the live server", "database", database, "reason", ops.Redact(c.Obstacle.Message))
+	}
 }
 
 // Obstacle says why dbbot's machine cannot run a job. At most one of the missing things is set.
@@ -75,10 +85,16 @@ type Obstacle struct {
 	Major            int // of the server that is missing, or that lacks the extension
 	IsServerMissing  bool
 	MissingExtension string
+	RefusedExtension string // installed, but not allowed on a temporary server
 	MissingLocale    string
 }
 
 func (o *Obstacle) Error() string { return o.Message }
+
+// IsOfExtension is false for a nil Obstacle.
+func (o *Obstacle) IsOfExtension() bool {
+	return o != nil && (o.MissingExtension != "" || o.RefusedExtension != "")
+}
 
 // DebianPackage returns the package of Debian and Ubuntu that removes the obstacle, or "".
 func (o *Obstacle) DebianPackage() string {

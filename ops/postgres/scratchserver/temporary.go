@@ -18,6 +18,9 @@ const superuser = "dbbot_temporary_superuser"
 // maxSessionBytes limits the memory of a session, whose SQL can raise work_mem or build huge values.
 const maxSessionBytes = 512 << 20
 
+// MaxMaintenanceBytes is the highest maintenance_work_mem that leaves a session enough of its other memory.
+const MaxMaintenanceBytes = maxSessionBytes / 2
+
 // serverSettings keep the server small. It has more locks than a default server, so that it refuses no more files.
 var serverSettings = map[string]string{
 	"shared_buffers": "64MB", "max_connections": "30", "max_locks_per_transaction": "1024", "jit": "off",
@@ -82,6 +85,9 @@ func (m *Machine) startCluster(
 
 	options.Template, options.Settings = template, maps.Clone(serverSettings)
 	maps.Copy(options.Settings, need.Settings)
+	if statistics, _ := need.findExtension("pg_stat_statements"); statistics.IsRequired {
+		options.Settings["shared_preload_libraries"] = statistics.Name
+	}
 	cluster, err := privateserver.StartTemporary(ctx, options)
 	if err != nil {
 		return nil, errors.Join(err, m.templates.removeAll()) // somebody may have deleted files of the template

@@ -3,6 +3,8 @@
 -- Indexes and generated columns accept only immutable functions, so they go with a function that they call.
 WITH members AS MATERIALIZED (
   SELECT classid, objid, extname FROM pg_depend JOIN pg_extension e ON e.oid = refobjid WHERE deptype = 'e'
+), trigger_owners AS MATERIALIZED ( -- an extension's event trigger goes only with its extension
+  SELECT objid, extname FROM members WHERE classid = 'pg_event_trigger'::regclass
 ), senders AS MATERIALIZED (
   {real functions}
 ), relations AS MATERIALIZED (
@@ -26,9 +28,10 @@ WITH members AS MATERIALIZED (
       format('ALTER DOMAIN %s DROP CONSTRAINT %I', contypid::regtype, conname), ''
     FROM pg_constraint WHERE contypid >= 16384 AND pg_get_expr(conbin, conrelid) ~* $3
 ), objects (kind, name) AS (
-  SELECT 'event trigger', quote_ident(evtname) FROM pg_event_trigger
+  SELECT 'event trigger', quote_ident(evtname) FROM pg_event_trigger WHERE oid NOT IN (SELECT objid FROM trigger_owners)
   UNION ALL
   SELECT 'extension', quote_ident(extname) FROM pg_extension WHERE extname = ANY ($1)
+    OR extname IN (SELECT extname FROM trigger_owners)
     OR extname IN (SELECT extname FROM members WHERE classid = 'pg_proc'::regclass AND objid IN (TABLE senders))
   UNION ALL
   SELECT 'foreign data wrapper', quote_ident(fdwname) FROM pg_foreign_data_wrapper
@@ -62,7 +65,9 @@ SELECT kind, name, command, default_key FROM (
   SELECT kind, name, command, default_key, 1 FROM parts -- before a CASCADE removes what they belong to
   UNION ALL
   SELECT kind, name, format('DROP %s IF EXISTS %s CASCADE', kind, name), '',
-      CASE kind WHEN 'event trigger' THEN 0 ELSE 2 END -- each other command could fire it
+      CASE WHEN kind = 'event trigger' THEN 0 -- each other command could fire it
+        WHEN kind = 'extension' AND name IN (SELECT quote_ident(extname) FROM trigger_owners) THEN 0
+        ELSE 2 END
     FROM objects
 ) removals (kind, name, command, default_key, stage)
 ORDER BY stage, kind, name

@@ -38,6 +38,7 @@ type failureConditions struct {
 	earlierFileRefused bool // an earlier file was not rehearsed
 	missing            missingObjects
 	mayFireTrigger     bool // the files name a table with triggers
+	isAtOwnMemoryLimit bool // the real server gives the statement enough memory
 	hasRealRights      bool // the files ran as the real role, and all objects have their owners and privileges
 }
 

@@ -88,6 +88,8 @@ func (f *Failure) findCauseInCopy(conditions failureConditions) string {
 	gap, hasGap := f.findGapInWrite(conditions.missing.gaps)
 
 	switch {
+	case conditions.isAtOwnMemoryLimit:
+		return "The copy has less maintenance_work_mem than the real database."
 	case f.absentData != "":
 		return "The copy lacks " + f.absentData + ", which the file may need."
 	case isUndefined && !f.isOfWrite && standin.DependsOnVersion(f.Message):

@@ -89,6 +89,7 @@ func (r *rehearsalRun) rehearseOnBackup(ctx context.Context, current migrate.Sta
 
 	tableBytes, _ := r.rehearser.findLargeTableBytes(r.options, r.steps)
 	need.Bytes, need.IsInBackground = largeCopyGrowth*tableBytes, true
+	need.AcceptsOtherLocale = true // backups never go to the live server
 	need.Settings = map[string]string{}
 	maps.Copy(need.Settings, r.real.need.Settings)
 	need.Settings["temp_file_limit"] = strconv.Itoa(maxCopiedTableBytes >> 10)

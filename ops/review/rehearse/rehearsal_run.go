@@ -70,6 +70,7 @@ func (r *rehearsalRun) findOrRehearse(ctx context.Context, live *apply.Conn) (er
 	r.workload = r.readWorkload(ctx)
 
 	key := fmt.Sprintln(r.options.Alias, r.options.OmitsScratchRows, hashSteps(r.steps), r.real.schema.Fingerprint(nil), r.hashApplication())
+	key += fmt.Sprintln(r.real.maintenanceBytes)
 	releaseKey, err := r.rehearser.claimKey(ctx, key)
 	if err != nil {
 		return err
@@ -110,18 +111,31 @@ func (r *rehearsalRun) useScratchDatabase(ctx context.Context, work func(context
 	if err != nil {
 		return r.recordRefusal(err)
 	}
-	return r.useChosenServer(ctx, need, func(ctx context.Context, choice scratchserver.Choice) error {
+
+	useServer := func(ctx context.Context, choice scratchserver.Choice) error {
 		return r.useScratchDatabaseOn(ctx, choice, work)
-	})
+	}
+	err = r.useChosenServer(ctx, need, useServer)
+	if errors.Is(err, errNoServerWithLocale) {
+		r.real.need.AcceptsOtherLocale = true
+		return r.useChosenServer(ctx, *r.real.need, useServer)
+	}
+	return err
 }
+
+var errNoServerWithLocale = errors.New("only the live server has the locale, and it cannot rehearse")
 
 func (r *rehearsalRun) useScratchDatabaseOn(
 	ctx context.Context, choice scratchserver.Choice, work func(context.Context, *scratchDatabase) error,
 ) (err error) {
 	r.scratchServer, err = r.openChosenServer(ctx, choice)
+	if err != nil && choice.Obstacle != nil && choice.Obstacle.MissingLocale != "" {
+		return errNoServerWithLocale
+	}
 	if err != nil {
 		return r.recordRefusal(err)
 	}
+	choice.LogFallback(r.rehearser.log, "rehearsal", r.options.Alias)
 	r.rehearser.tryDropUnusedOrphans(ctx, r.options, r.scratchServer.adminConn)
 	scratch := &scratchDatabase{
 		adminConn: r.scratchServer.adminConn, connectOptions: r.scratchServer.connectOptions, name: scratchPrefix + r.id,
@@ -205,6 +219,7 @@ func (r *rehearsalRun) createAndFillScratchDatabase(ctx context.Context, scratch
 		return err
 	}
 	r.trace.Server, r.trace.Version = r.scratchServer.describe(), r.scratchServer.version
+	r.trace.MissingLocale = scratch.missingLocale
 	r.trace.IsOnTemporaryServer = r.scratchServer.isTemporary
 	r.trace.HasRows = r.scratchServer.templateDatabase != "" || r.smallTables != nil
 	r.switchToRealRoleIfPossible(ctx, scratch)
@@ -357,6 +372,7 @@ func (r *rehearsalRun) collectConditions(t *Trace) failureConditions {
 		sameVersion: r.scratchServer.version/10000 == r.real.version/10000,
 		hasRows:     t.HasRows, sameSchema: r.hasSameSchema, missing: r.missing,
 		hasRealRights:      t.HadRealRights && !r.mayLackPowerFor(t.Failure),
+		isAtOwnMemoryLimit: r.isAtOwnMemoryLimit(t.Failure),
 		mayFireTrigger:     mayFireTrigger(r.steps, r.tablesWithTriggers),
 		earlierFileRefused: slices.ContainsFunc(t.Steps[:t.Failure.Step], func(step Step) bool { return step.RefusalReason != "" }),
 	}

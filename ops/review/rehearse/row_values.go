@@ -47,7 +47,7 @@ func redactRowError(e *pgconn.PgError, knownSQL string) (message, code string) {
 		return message, pgerrcode.RaiseException
 	}
 
-	if namesOnlyKnownObjects(e, knownSQL) {
+	if _, isShortage := findRequiredBytes(e); isShortage || namesOnlyKnownObjects(e, knownSQL) {
 		return e.Message, e.Code
 	}
 

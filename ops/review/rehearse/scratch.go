@@ -33,6 +33,7 @@ type scratchDatabase struct {
 	adminConn      *pgx.Conn       // to another database of the server; holds the lock that shows that the rehearsal lives
 	connectOptions connect.Options // of adminConn
 	name           string
+	missingLocale  string // see Trace
 }
 
 func newID() string { return strings.ToLower(rand.Text()[:12]) }
@@ -64,7 +65,10 @@ func (s *scratchDatabase) createDatabase(ctx context.Context, realLocale scratch
 		_, err := s.adminConn.Exec(ctx, "CREATE DATABASE "+connect.QuoteIdent(s.name)+" TEMPLATE "+connect.QuoteIdent(template))
 		return err
 	}
-	_, err := scratchdb.CreateEmpty(ctx, s.adminConn, s.name, "", realLocale) // another locale is good enough for a rehearsal
+	substitute, err := scratchdb.CreateEmpty(ctx, s.adminConn, s.name, "", realLocale)
+	if substitute != "" {
+		s.missingLocale = cmp.Or(realLocale.Locale, realLocale.Collation)
+	}
 	return err
 }
 

@@ -38,6 +38,8 @@ type realDatabase struct {
 	rightsCommands []string // give a copy of the schema its owners and privileges
 	exemptRoles    []string // row security never applies to them
 
+	maintenanceBytes int64 // maintenance_work_mem of the role
+
 	providerSchemas []string // and the others that are not the application's
 
 	history            ownership.HistoryTable
@@ -50,6 +52,7 @@ const realDatabaseSQL = `SELECT (SELECT ` + canActBeyondSQL + ` FROM pg_roles me
 	EXISTS (SELECT FROM pg_roles WHERE (rolcreaterole OR rolreplication) AND pg_has_role(oid, 'MEMBER'))
 		OR EXISTS (SELECT FROM pg_shdepend WHERE classid = to_regclass('pg_parameter_acl')),
 	ARRAY(SELECT rolname::text FROM pg_roles WHERE rolsuper OR rolbypassrls),
+	pg_size_bytes(current_setting('maintenance_work_mem')),
 	current_setting('TimeZone'), pg_encoding_to_char(encoding), datcollate::text, datctype::text,
 	CASE to_jsonb(d) ->> 'datlocprovider' WHEN 'i' THEN 'icu' WHEN 'b' THEN 'builtin' ELSE '' END,
 	coalesce(to_jsonb(d) ->> 'datlocale', to_jsonb(d) ->> 'daticulocale', '')
@@ -67,7 +70,7 @@ func readRealDatabase(ctx context.Context, live *apply.Conn) (*realDatabase, err
 
 	var batch pgx.Batch
 	batch.Queue(realDatabaseSQL).QueryRow(connect.ScanInto(
-		&r.canActBeyond, &r.hasOtherPowers, &r.exemptRoles, &r.timeZone,
+		&r.canActBeyond, &r.hasOtherPowers, &r.exemptRoles, &r.maintenanceBytes, &r.timeZone,
 		&r.locale.Encoding, &r.locale.Collation, &r.locale.Ctype, &r.locale.Provider, &r.locale.Locale))
 	r.schema = snapshot.QueueRead(&batch)
 	queueStrings(&batch, &r.providerSchemas, "SELECT nspname::text FROM pg_namespace WHERE oid NOT IN ("+ownership.SchemasSQL+")")

@@ -86,7 +86,7 @@ func (r *rehearsalRun) readNeedOnce(ctx context.Context) (scratchserver.Need, er
 
 	need := scratchserver.Need{
 		Major: r.real.version / 10000, Locale: r.real.locale, Login: r.real.role, JoinsAllRoles: r.real.canActBeyond,
-		Bytes: (1 + maxCopyGrowth) * maxSmallTableBytes,
+		Bytes: (1 + maxCopyGrowth) * maxSmallTableBytes, AcceptsOtherLocale: r.options.AvoidsLiveServer,
 	}
 
 	var err error

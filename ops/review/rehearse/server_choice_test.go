@@ -45,7 +45,7 @@ func TestOwnerWithoutCreateDBRehearsesOnTemporaryServer(t *testing.T) {
 	server := hosted.StartOwn(t)
 	clustertest.Exec(t, server.SuperuserURL(), `CREATE ROLE billing; CREATE ROLE web; GRANT web TO app;
 		ALTER ROLE app SET app.region = 'eu'; CREATE EXTENSION IF NOT EXISTS pg_stat_statements;
-		CREATE EXTENSION pgstattuple`)
+		CREATE EXTENSION pgstattuple; CREATE EXTENSION xml2`)
 	clustertest.Exec(t, server.OwnerURL(), `CREATE EXTENSION citext;
 		CREATE TABLE users (id int PRIMARY KEY, mail citext);
 		GRANT SELECT ON users TO web; INSERT INTO users VALUES (1, 'a'), (2, 'A')`)
@@ -56,20 +56,22 @@ func TestOwnerWithoutCreateDBRehearsesOnTemporaryServer(t *testing.T) {
 	const passed, needsLiveServer = "passed on a temporary server without []", "may not create databases"
 	const certain = "certain failure on a temporary server"
 	for sql, want := range map[string]string{
-		"ALTER TABLE users ADD name text":                    passed,
-		"SET ROLE web; SELECT FROM users":                    passed,
-		"CREATE EXTENSION pg_trgm":                           passed,
-		"CREATE EXTENSION IF NOT EXISTS pg_stat_statements":  passed,
-		"ALTER TABLE users DROP name":                        certain,
-		"SET ROLE billing":                                   certain + ": permission denied",
-		"SELECT current_setting('app.typo')":                 certain,
-		"CREATE UNIQUE INDEX ON users (mail)":                "on a temporary server: could not create unique index",
-		"SELECT current_setting('app.region')":               "The copy lacks app.region",
-		"SELECT length(repeat('x', 900000000))":              "more memory or space than a temporary server has",
-		"CREATE VIEW bloat AS SELECT pgstattuple('users')":   needsLiveServer,
-		"CREATE VIEW calls AS TABLE pg_stat_statements":      needsLiveServer,
-		"CREATE EXTENSION pg_buffercache":                    needsLiveServer,
-		"CREATE TABLE t (a int); -- unlike pgstattuple('t')": passed,
+		"ALTER TABLE users ADD name text":                   passed,
+		"SET ROLE web; SELECT FROM users":                   passed,
+		"CREATE EXTENSION pg_trgm":                          passed,
+		"CREATE EXTENSION IF NOT EXISTS pg_stat_statements": passed,
+		"ALTER TABLE users DROP name":                       certain,
+		"SET ROLE billing":                                  certain + ": permission denied",
+		"SELECT current_setting('app.typo')":                certain,
+		"CREATE UNIQUE INDEX ON users (mail)":               "on a temporary server: could not create unique index",
+		"SELECT current_setting('app.region')":              "The copy lacks app.region",
+		"SELECT length(repeat('x', 900000000))":             "more memory or space than a temporary server has",
+		"CREATE VIEW bloat AS SELECT pg_relpages('users')":  passed,
+		"CREATE VIEW x AS SELECT xml_valid('')":             needsLiveServer,
+		"TABLE pg_stat_statements":                          passed,
+		"CREATE VIEW calls AS TABLE pg_stat_statements":     passed,
+		"CREATE EXTENSION pg_buffercache":                   needsLiveServer,
+		"CREATE TABLE t (a int); -- unlike xml_valid('t')":  passed,
 	} {
 		if got := summarizeOutcome(rehearseSteps(t, r, o, parseSteps(sql))); !strings.Contains(got, want) {
 			t.Errorf("%s: %s, want %q", sql, got, want)
@@ -81,9 +83,9 @@ func TestRehearsalFallsBackToLiveServerUnlessItAvoidsIt(t *testing.T) {
 	t.Parallel()
 	r := newRehearserWithMachine(t)
 	database := newOwnedDatabase(t, "CREATE TABLE users (id int)")
-	clustertest.Exec(t, database.superuserURL, "CREATE EXTENSION pgstattuple")
+	clustertest.Exec(t, database.superuserURL, "CREATE EXTENSION xml2")
 	clustertest.Exec(t, database.options.URL.Reveal(),
-		"CREATE FUNCTION bloat() RETURNS void LANGUAGE plpgsql AS $$ BEGIN PERFORM pgstattuple('users'); END $$")
+		"CREATE FUNCTION parse() RETURNS void LANGUAGE plpgsql AS $$ BEGIN PERFORM xml_valid(''); END $$")
 
 	o := database.options
 	got := summarizeOutcome(rehearseSteps(t, r, o, parseSteps("ALTER TABLE users ADD a int")))
@@ -93,7 +95,7 @@ func TestRehearsalFallsBackToLiveServerUnlessItAvoidsIt(t *testing.T) {
 
 	o.AvoidsLiveServer = true
 	got = summarizeOutcome(rehearseSteps(t, r, o, parseSteps("ALTER TABLE users ADD b int")))
-	if !strings.HasPrefix(got, "skipped") || !strings.Contains(got, "pgstattuple") {
+	if !strings.HasPrefix(got, "skipped") || !strings.Contains(got, "xml2") {
 		t.Errorf("in a trial: outcome = %s, want a reason that names the extension", got)
 	}
 }

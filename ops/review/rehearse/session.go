@@ -2,6 +2,7 @@ package rehearse
 
 import (
 	"context"
+	"strconv"
 
 	"github.com/jackc/pgerrcode"
 	"github.com/jackc/pgx/v5"
@@ -21,6 +22,9 @@ func (r *rehearsalRun) sessionSettings() map[string]string {
 		"lock_timeout": milliseconds(lockTimeout), "statement_timeout": milliseconds(r.timeout),
 		"idle_in_transaction_session_timeout": milliseconds(idleTimeout),
 		"client_connection_check_interval":    "1000",
+	}
+	if bytes, isCopied := r.chooseMaintenanceBytes(); isCopied {
+		settings["maintenance_work_mem"] = strconv.FormatInt(bytes>>10, 10)
 	}
 	if r.actsAsOwner {
 		settings["role"] = r.real.role

@@ -192,6 +192,10 @@ func (r *rehearsalRun) adoptResultOnRows(ctx context.Context, attempt *rehearsal
 		if t.NoRowsReason == "" {
 			t.Failure, t.StopReason = r.removeValues(*f), ""
 		}
+		if attempt.isAtOwnMemoryLimit(f) {
+			t.StopReason = t.NoRowsReason + " PostgreSQL says: " + r.removeValues(*f).Message + "."
+			t.NoRowsReason = ""
+		}
 	case t.NoRowsReason == "":
 		if t.stoppedAt != nil {
 			r.compareWithoutRowChanges(ctx, onRows.Changes)

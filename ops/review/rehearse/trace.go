@@ -252,7 +252,7 @@ type Trace struct {
 	// If the trace is incomplete, one of these says why. The reasons are sentences.
 	RefusalReason string // nothing was rehearsed
 	StopReason    string // it was interrupted, or the files need something that the copy lacks
-	SkipReason    string // replaces RefusalReason if nobody has configured the rehearsal, so it changes no verdict
+	SkipReason    string // replaces RefusalReason if nobody has configured the rehearsal, so it changes no exit code
 
 	WasInterrupted bool // dbbot is stopping, so another process must repeat the rehearsal
 
@@ -273,6 +273,8 @@ type Trace struct {
 	Effects *lint.Effects // on the copied rows; nil unless the files have passed, and dbbot could compare the rows
 
 	UntriedUpdates []string // tables with a new trigger or check, in which a limit stopped the update of all rows
+
+	MissingLocale string // of the real database, if the scratch database had another one
 
 	IsOnTemporaryServer bool
 	IsOnRealServer      bool

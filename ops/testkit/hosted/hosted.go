@@ -72,7 +72,13 @@ func StartDurableOwn(tb testing.TB) Server {
 
 func startOwn(tb testing.TB, settings map[string]string) Server {
 	tb.Helper()
-	s := Server{Cluster: clustertest.Start(tb, addCommonSettings(settings)), Superuser: "admin", Owner: "app", Database: "shop"}
+	return SetUpOwn(tb, clustertest.Start(tb, addCommonSettings(settings)))
+}
+
+// SetUpOwn is StartOwn with the cluster's version and settings. The cluster must be new and the test's own.
+func SetUpOwn(tb testing.TB, cluster *privateserver.Cluster) Server {
+	tb.Helper()
+	s := Server{Cluster: cluster, Superuser: "admin", Owner: "app", Database: "shop"}
 	clustertest.Exec(tb, s.Cluster.URL("postgres"), "CREATE ROLE app LOGIN "+passwordClause(), "CREATE DATABASE shop OWNER app",
 		"CREATE ROLE admin LOGIN SUPERUSER "+passwordClause())
 	s.teamURL = parseURL(tb, s.SuperuserURL())
@@ -136,7 +142,7 @@ func (s Server) SetNeonLimit(tb testing.TB, megabytes int) {
 }
 
 // StartSupabase starts a new project behind a session pooler. The team's role is postgres, which is no superuser.
-// The project has no vault on a build of PostgreSQL before 18 that is not Debian's.
+// The project has no vault and no pg_graphql on a build of PostgreSQL before 18 that is not Debian's.
 func StartSupabase(tb testing.TB) Server {
 	tb.Helper()
 	return SetUpSupabase(tb, clustertest.Start(tb, addCommonSettings(nil))).addPooler(tb, supavisorPoolTTL)
@@ -162,10 +168,15 @@ func SetUpSupabase(tb testing.TB, cluster *privateserver.Cluster) Server {
 	s := Server{Cluster: cluster, Superuser: "supabase_admin", Owner: "postgres", Database: "postgres"}
 	adminURL := s.renameSuperuser(tb)
 
+	clustertest.UseEnglishLocale(tb, adminURL)
+	clustertest.Exec(tb, adminURL, "ALTER SYSTEM SET maintenance_work_mem = '32MB'") // as on its smallest server
 	clustertest.Exec(tb, adminURL, readSQL(tb, "supabase"), "ALTER ROLE postgres "+passwordClause())
 	s.changeSetting(tb, "supautils.privileged_role", "postgres")
 	if s.OfferExtension(tb, "supabase_vault", readSQL(tb, "supabase_vault")) {
 		clustertest.Exec(tb, adminURL, "CREATE EXTENSION supabase_vault")
+	}
+	if s.OfferExtension(tb, "pg_graphql", readSQL(tb, "pg_graphql")) {
+		clustertest.Exec(tb, adminURL, "CREATE SCHEMA graphql", "CREATE EXTENSION pg_graphql SCHEMA graphql")
 	}
 	s.teamURL = parseURL(tb, adminURL)
 	return s

@@ -36,6 +36,8 @@ func (r *restoreRun) createWithNearestCollation(ctx context.Context, sql string,
 		replacements = append(replacements, backup.IncompleteObject{
 			Object: "text of the collation " + ops.PrintableName(locale),
 			State:  fmt.Sprintf("sorted like %s, because this server lacks that locale", ops.PrintableName(nearest)),
+
+			LacksLocale: true,
 		})
 		return nearest
 	}

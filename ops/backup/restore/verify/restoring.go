@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -84,12 +85,16 @@ func restoreAndJudge(
 		return addDamageToVerification(v, err)
 	}
 	if server.Target.IsTemporary() {
-		if err := checkUncreatedTables(outcome, omitted); err != nil {
+		if err := checkTemporaryResult(outcome, omitted, d); err != nil {
 			return err
 		}
-		moveUntestedObjectsToNotes(ctx, &outcome, omitted, server.Target.RealRestoreURL)
+		v.Untested = moveUntestedObjectsToNotes(ctx, &outcome, omitted, server.Target.RealRestoreURL)
+		addRestoreWarning(ctx, v, s.Backup, omitted, server.Target.RealRestoreURL)
 	}
-	isExtension := func(o backup.IncompleteObject) bool { return o.IsExtension }
+	if d.LocaleNote != "" {
+		locale := cmp.Or(s.Backup.Server.Locale, s.Backup.Server.Collation)
+		v.Untested = append(v.Untested, "the sort order of the locale "+ops.PrintableName(locale))
+	}
 	if len(outcome.IncompleteTables) > 0 && slices.ContainsFunc(outcome.IncompleteObjects, isExtension) {
 		// Rows are missing because dbbot's role could not create an extension, which says nothing about the backup.
 		v.Method, v.NotRestoredReason = backup.VerifyByReading,

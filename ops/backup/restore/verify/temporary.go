@@ -41,34 +41,65 @@ func isCausedByTemporaryServer(sqlState string, omitted preflight.Omissions) boo
 	return lacksName || sqlState == pgerrcode.InsufficientPrivilege
 }
 
-// checkUncreatedTables returns an error if a table is missing that another server might create.
-func checkUncreatedTables(outcome load.Outcome, omitted preflight.Omissions) error {
+// checkTemporaryResult returns an error if a table or its rows are missing, and another server might restore them.
+func checkTemporaryResult(outcome load.Outcome, omitted preflight.Omissions, scratch *dbserver.Scratch) error {
 	for _, table := range outcome.UncreatedTables {
 		if isCausedByTemporaryServer(table.SQLState, omitted) {
 			return &ops.Error{Message: "The " + table.String(), Cause: ErrTemporaryServer}
 		}
 	}
+
+	problems := slices.Concat(outcome.IncompleteTables, outcome.Differences)
+	if extension, isMissing := ops.Find(outcome.IncompleteObjects, isExtension); isMissing && len(problems) > 0 {
+		return &ops.Error{Message: "The " + extension.String(), Cause: ErrTemporaryServer}
+	}
+	if scratch.LocaleNote != "" && len(outcome.IncompleteTables) > 0 { // the bounds of partitions depend on the locale
+		return &ops.Error{Message: problems[0] + " " + scratch.LocaleNote, Cause: ErrTemporaryServer}
+	}
 	return nil
 }
 
+func isExtension(o backup.IncompleteObject) bool { return o.IsExtension }
+
 // moveUntestedObjectsToNotes keeps the objects that a real restore would lack, too. It asks the server of restoreURL
-// only if the temporary one has denied a permission.
+// only if the temporary one has denied a permission. It returns the names of the untested objects.
 func moveUntestedObjectsToNotes(
 	ctx context.Context, outcome *load.Outcome, omitted preflight.Omissions, restoreURL ops.Secret,
-) {
+) (names []string) {
 	isDenied := func(o backup.IncompleteObject) bool { return o.SQLState == pgerrcode.InsufficientPrivilege }
 	hasDenied := slices.ContainsFunc(outcome.IncompleteObjects, isDenied)
 	isDeniedInRestores := hasDenied && isKnownToLackSuperuser(ctx, restoreURL)
 
 	isUntested := func(o backup.IncompleteObject) bool {
 		hasOtherCause := o.CauseFixSQL != "" || isDenied(o) && isDeniedInRestores
-		return isCausedByTemporaryServer(o.SQLState, omitted) && !hasOtherCause
+		return o.IsExtension || o.LacksLocale || isCausedByTemporaryServer(o.SQLState, omitted) && !hasOtherCause
 	}
 	for _, object := range ops.Filter(outcome.IncompleteObjects, isUntested) {
+		names = append(names, object.Object)
 		outcome.Notes = append(outcome.Notes,
-			"Not tested, because the temporary server lacks a superuser or an extension: "+object.String())
+			"Not tested, because the temporary server lacks a superuser, an extension or a locale: "+object.String())
 	}
 	outcome.IncompleteObjects = slices.DeleteFunc(outcome.IncompleteObjects, isUntested)
+	return names
+}
+
+// addRestoreWarning asks the server of real restores for the extensions that the temporary server's superuser has
+// created. The verification also works while that server is down.
+func addRestoreWarning(
+	ctx context.Context, v *backup.Verification, b backup.Backup, omitted preflight.Omissions, restoreURL ops.Secret,
+) {
+	if restoreURL == "" {
+		return
+	}
+
+	warning, err := omitted.DescribeUnrestorableExtensions(ctx, restoreURL, b)
+	switch {
+	case err != nil:
+		v.Notes = append(v.Notes, "dbbot could not check whether a real restore may create the backup's extensions.")
+	case warning != "":
+		v.RestoreWarning = warning
+		v.Notes = append(v.Notes, warning)
+	}
 }
 
 func isKnownToLackSuperuser(ctx context.Context, url ops.Secret) bool {
