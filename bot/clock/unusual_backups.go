@@ -49,7 +49,7 @@ func describeLosses(p problem.Problem, kept []backup.Backup) problem.Problem {
 	return p
 }
 
-const maxNamedLostTables = 3
+const maxCountedLostTables = 3
 
 func describeLostTables(kept backup.Backup) string {
 	tables := kept.ListOpenLosses()
@@ -57,7 +57,7 @@ func describeLostTables(kept backup.Backup) string {
 		return answer.Capitalize(kept.DescribeLoss()) + "."
 	}
 
-	facts := ops.Map(tables[:min(len(tables), maxNamedLostTables)], func(table backup.LostTable) string {
+	facts := ops.Map(tables[:min(len(tables), maxCountedLostTables)], func(table backup.LostTable) string {
 		name := ops.PrintableName(table.Name)
 		if table.IsDropped {
 			return name + " is gone"
@@ -65,10 +65,21 @@ func describeLostTables(kept backup.Backup) string {
 		before := answer.FormatGroupedCount(table.RowsBefore, "row")
 		return name + " went from " + before + " to " + answer.GroupThousands(table.Rows)
 	})
-	if others := len(tables) - len(facts); others > 0 {
-		facts = append(facts, "and "+ops.FormatCount(others, "more table")+" lost rows")
+	return "The table " + strings.Join(facts, ", ") + "." + nameFurtherTables(tables[len(facts):])
+}
+
+// nameFurtherTables returns a sentence to append, because an answer to the alarm also covers these tables.
+func nameFurtherTables(tables []backup.LostTable) string {
+	if len(tables) == 0 {
+		return ""
 	}
-	return "The table " + strings.Join(facts, ", ") + "."
+
+	named := tables[:min(len(tables), problem.MaxNamedLostTables-maxCountedLostTables)]
+	names := ops.Map(named, func(table backup.LostTable) string { return ops.PrintableName(table.Name) })
+	if others := len(tables) - len(named); others > 0 {
+		names = append(names, "and "+ops.FormatCount(others, "more table"))
+	}
+	return " Rows are also lost in " + strings.Join(names, ", ") + "."
 }
 
 // describeAnomalies returns "" if the newest backup is like those before it.

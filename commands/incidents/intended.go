@@ -62,11 +62,15 @@ func listAnswers(a alarm.Alarm) []answer.Button {
 		effect = "dbbot restores nothing. The backup with the data stays for at least 35 days."
 	}
 	buttons := []answer.Button{newButton(IntendedThisTime, "Was this intended?", headline+". "+effect)}
-	if len(a.LostTables) == 0 {
+	if len(a.LostTables) == 0 || len(a.LostTables) > problem.MaxNamedLostTables {
 		return buttons
 	}
 
-	tables := answer.JoinFewNames(ops.Map(a.LostTables, backups.FormatTableName))
+	const maxNamesBytes = 130 // Slack's dialog takes 300 characters
+	tables := strings.Join(ops.Map(a.LostTables, backups.FormatTableName), ", ")
+	if len(tables) > maxNamesBytes {
+		tables = "this alarm's " + ops.FormatCount(len(a.LostTables), "table")
+	}
 	text := "dbbot will raise no alarm and keep no backup if " + tables + " of " + answer.ShortName(a.Database) +
 		ops.Plural(len(a.LostTables), " shrinks", " shrink") + " again. You can take that back in /db watch."
 	return append(buttons, newButton(ShrinksRegularly, "Does this happen regularly?", text))

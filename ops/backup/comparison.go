@@ -26,12 +26,14 @@ func (b Backup) compareWithPredecessors(others []Backup) comparison {
 	c.kept = ops.Filter(others, func(o Backup) bool { return o.KeepReason != nil })
 
 	dropped := map[string]bool{}
+	renamed := renames{} // also for the backups without OIDs
 	successor := b
 	for _, earlier := range c.before {
 		if earlier.precedesOwnMigration(successor) {
 			maps.Copy(dropped, earlier.findTablesMissingIn(successor))
 		}
-		c.counts = append(c.counts, earlier.countRows(b, dropped))
+		maps.Copy(renamed, earlier.findRenames(b))
+		c.counts = append(c.counts, renamed.applyTo(earlier.countRows(b, dropped)))
 		successor = earlier
 	}
 	return c

@@ -96,6 +96,37 @@ func (e EarlierLoss) IsProbablyMeant() bool {
 	return e.Age < recentLossTTL && !e.HasNewerLoss && !e.IsRepaired
 }
 
+// IsAmbiguous reports whether only rows that are missing since the later backup speak against the earlier one. Users
+// may have deleted these on purpose.
+func (e EarlierLoss) IsAmbiguous() bool {
+	return e.Age < recentLossTTL && e.HasNewerLoss && !e.IsRepaired
+}
+
+// FindLastTimeWithRows returns the start of the last backup that is newer than goodAt, and still has the rows of the
+// tables that were emptied afterwards. Without one, it returns goodAt. backups are newest first.
+func FindLastTimeWithRows(backups []Backup, goodAt time.Time, emptied []string) time.Time {
+	var previous Backup
+	for _, b := range slices.Backward(backups) {
+		if b.Started.After(goodAt) {
+			isComplete := previous.ID != "" && b.hasRowsIn(emptied) && len(b.ListLossesSince(previous)) == 0
+			if !isComplete && !b.IsKeptForLoss() {
+				break
+			}
+			goodAt = b.Started
+			if b.IsKeptForLoss() {
+				break
+			}
+		}
+		previous = b
+	}
+	return goodAt
+}
+
+func (b Backup) hasRowsIn(tables []string) bool {
+	counts := b.countRows(b, nil)
+	return len(tables) > 0 && !slices.ContainsFunc(tables, func(name string) bool { return counts[name].rows == 0 })
+}
+
 // FindBackupBeforeLossOrDrop is FindBackupBeforeLoss, but also finds the backup before a migration of dbbot that has
 // dropped tables. That is no loss which needs an alarm, but people may regret it.
 func FindBackupBeforeLossOrDrop(backups []Backup, chosen ID) (earlier Backup, loss string) {

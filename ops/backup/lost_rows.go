@@ -57,7 +57,13 @@ func (b Backup) ListLostRows(live []LiveTable) (lost []LostRows) {
 func (b Backup) sumTables(live []LiveTable) map[string]*tableTotal {
 	nameOf := func(t Table) string { return cmp.Or(t.PartitionRoot, t.Schema+"."+t.Name) }
 
+	isLive := map[string]bool{}
+	for _, t := range live {
+		isLive[nameOf(t.Table)] = true
+	}
+
 	totals := map[string]*tableTotal{}
+	missingByOID := map[uint32]*tableTotal{} // they may have been renamed
 	for _, t := range b.Contents.Tables {
 		if b.isMigrationHistory(t) || !ownership.IsApplicationObject(t.Schema, "", "") {
 			continue
@@ -67,10 +73,13 @@ func (b Backup) sumTables(live []LiveTable) map[string]*tableTotal {
 			totals[nameOf(t)] = &tableTotal{}
 		}
 		totals[nameOf(t)].savedRows += t.Rows
+		if t.SourceOID != 0 && !isLive[nameOf(t)] {
+			missingByOID[t.SourceOID] = totals[nameOf(t)]
+		}
 	}
 
 	for _, t := range live {
-		total := totals[nameOf(t.Table)]
+		total := cmp.Or(totals[nameOf(t.Table)], missingByOID[t.OID])
 		if total == nil {
 			continue
 		}

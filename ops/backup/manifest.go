@@ -158,6 +158,9 @@ type Table struct {
 	PartitionRoot string `json:"Root,omitempty"`     // PartitionOf, but only if rows are distributed by a hash
 	PartitionOf   string `json:",omitempty"`         // the root of a partition, with its schema
 
+	// SourceOID is its OID in the live database, which a rename keeps. Manifests of 0.13 and older lack it.
+	SourceOID uint32 `json:",omitempty"`
+
 	DroppedColumns int `json:",omitempty"` // since the table was created
 }
 

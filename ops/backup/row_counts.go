@@ -93,7 +93,8 @@ func (b Backup) tablesAndLargeObjects() []Table {
 
 // ListLossesSince returns the tables of an older backup that b lacks, or has with far fewer rows.
 func (b Backup) ListLossesSince(older Backup) []LostTable {
-	return listLostTables(b.countRows(b, nil), []rowCounts{older.countRows(b, nil)})
+	earlier := older.findRenames(b).applyTo(older.countRows(b, nil))
+	return listLostTables(b.countRows(b, nil), []rowCounts{earlier})
 }
 
 // listLostTables compares with the median of each table that more than half of the earlier backups have. Dropping a

@@ -38,7 +38,8 @@ type databaseSetup struct {
 
 type backupSchedule struct{ hour, dailyCount, weeklyCount int }
 
-const monthlyBackupCount = 3
+// monthlyBackupCount includes the present month, so the backups reach back two to three months.
+const monthlyBackupCount = 4
 
 var defaultSchedule = backupSchedule{hour: 3, dailyCount: 7, weeklyCount: 4}
 

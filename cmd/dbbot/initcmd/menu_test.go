@@ -41,7 +41,7 @@ func TestInitLetsPeopleChangeEachLineOfSummary(t *testing.T) {
 
 	expectParts(t, output, "Type a number from 0 to 23", "on, so a lead can approve alone")
 	text := in.readFile(t, "dbbot.yml")
-	expectParts(t, text, "name: orders", store+`", schedule: "0 0 * * *", keep: {daily: 14, weekly: 4, monthly: 3}`,
+	expectParts(t, text, "name: orders", store+`", schedule: "0 0 * * *", keep: {daily: 14, weekly: 4, monthly: 4}`,
 		"channel: C0ORDERS", "operator: U0BEN", "break_glass: true")
 	expectNoParts(t, text, "rehearse", "reporting")
 }

@@ -139,7 +139,7 @@ func (b *backupRun) checkArchiveAndCopyRowCounts(ctx context.Context, contents a
 	for i := range want.Tables {
 		table := &want.Tables[i]
 		entry, sum := byOID[table.OID], b.rowHashes[table.OID]
-		table.OID = 0
+		table.SourceOID, table.OID = table.OID, 0
 		switch {
 		case !contents.IsKnownFormat:
 			table.CountError = "this version of dbbot does not know the format of the archive"

@@ -1,0 +1,51 @@
+package backup
+
+import "cmp"
+
+// renames has the new names of tables by their old ones, both with their schemas. A partition stands for its root.
+type renames map[string]string
+
+func (t Table) countedName() string { return cmp.Or(t.PartitionOf, t.qualifiedName()) }
+
+// findRenames returns the tables of b that a newer backup has under other names. OIDs identify a table only within one
+// database of one server.
+func (b Backup) findRenames(newer Backup) renames {
+	if b.Server.SystemID != newer.Server.SystemID || b.Server.DatabaseName != newer.Server.DatabaseName {
+		return nil
+	}
+
+	namesByOID := map[uint32]string{}
+	for _, t := range newer.Contents.Tables {
+		namesByOID[t.SourceOID] = t.countedName()
+	}
+	oldNames, newNames := b.collectCountedNames(), newer.collectCountedNames()
+
+	found := renames{}
+	for _, t := range b.Contents.Tables {
+		name, exists := namesByOID[t.SourceOID]
+		if t.SourceOID != 0 && exists && !newNames[t.countedName()] && !oldNames[name] {
+			found[t.countedName()] = name
+		}
+	}
+	return found
+}
+
+func (b Backup) collectCountedNames() map[string]bool {
+	names := map[string]bool{}
+	for _, t := range b.Contents.Tables {
+		names[t.countedName()] = true
+	}
+	return names
+}
+
+// applyTo returns the counts under the tables' new names.
+func (r renames) applyTo(counts rowCounts) rowCounts {
+	renamed := make(rowCounts, len(counts))
+	for name, count := range counts {
+		if _, isTaken := counts[r[name]]; !isTaken {
+			name = cmp.Or(r[name], name)
+		}
+		renamed[name] = count
+	}
+	return renamed
+}

@@ -1,0 +1,86 @@
+package backup
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dbbot/dbbot/ops"
+)
+
+var firstNight = time.Date(2026, 12, 1, 3, 0, 0, 0, time.UTC)
+
+// newBackupsWithOIDs takes the oldest night first, with tables such as "notes 7 600": name, OID, rows and perhaps the
+// root. It returns the newest backup first.
+func newBackupsWithOIDs(nights ...string) (backups []Backup) {
+	for i, night := range nights {
+		b := Backup{LastVerification: &Verification{Method: VerifyByRestoring}}
+		b.ID, b.Started, b.Contents.HasRoots = ID(fmt.Sprint(i)), firstNight.AddDate(0, 0, i), true
+		for text := range strings.SplitSeq(night, ",") {
+			table := Table{Schema: "public"}
+			_, _ = fmt.Sscan(text, &table.Name, &table.SourceOID, &table.Rows, &table.PartitionOf) // may lack a root
+			b.Contents.Tables = append(b.Contents.Tables, table)
+		}
+		backups = slices.Insert(backups, 0, b)
+	}
+	return backups
+}
+
+func describeLossesOfNewest(backups []Backup) string {
+	return describeLostTables(backups[0].compareWithPredecessors(backups[1:]).listLostTables())
+}
+
+func TestRenamedTableIsComparedUnderItsNewName(t *testing.T) {
+	for name, tt := range map[string]struct {
+		nights []string
+		want   string
+	}{
+		"renamed":         {[]string{"notes 7 600", "memos 7 601"}, ""},
+		"renamed twice":   {[]string{"notes 7 600", "notes 7 600", "memos 7 600", "texts 7 600"}, ""},
+		"and emptied":     {[]string{"notes 7 600", "memos 7 3"}, "public.memos (3, and 600 before)"},
+		"and one dropped": {[]string{"notes 7 600, tags 8 50", "memos 7 600"}, "public.tags"},
+		"replaced":        {[]string{"notes 7 600", "memos 9 600"}, "public.notes"},
+		"name reused":     {[]string{"notes 7 600", "old 7 600, notes 9 1"}, "public.notes (1, and 600 before)"},
+		"renamed root":    {[]string{"p1 7 600 public.logs", "p1 7 600 public.events"}, ""},
+		"older manifests": {[]string{"notes 0 600", "notes 0 600", "notes 7 600", "memos 7 600"}, ""},
+		"no OIDs at all":  {[]string{"notes 0 600", "memos 0 600"}, "public.notes"},
+	} {
+		if got := describeLossesOfNewest(newBackupsWithOIDs(tt.nights...)); got != tt.want {
+			t.Errorf("%s: losses = %q, want %q", name, got, tt.want)
+		}
+	}
+}
+
+func TestOIDsOfAnotherServerShowNoRename(t *testing.T) {
+	backups := newBackupsWithOIDs("notes 7 600", "memos 7 600")
+	backups[0].Server.SystemID = "other"
+
+	if got := describeLossesOfNewest(backups); got != "public.notes" {
+		t.Errorf("losses = %q, want notes", got)
+	}
+}
+
+func TestBackupShortlyBeforeAWipeCountsAsGood(t *testing.T) {
+	goodAt, secondNight := firstNight.Add(time.Hour), firstNight.AddDate(0, 0, 1)
+	for _, tt := range []struct {
+		second string
+		isKept bool
+		want   time.Time
+	}{
+		{"notes 7 725", true, secondNight},
+		{"notes 7 725", false, secondNight},
+		{"notes 7 0", false, goodAt},
+		{"notes 7 5", false, goodAt},
+	} {
+		backups := newBackupsWithOIDs("notes 7 600", tt.second, "notes 7 5")
+		if tt.isKept {
+			backups[1].KeepReason = &KeepReason{By: ops.DbbotUser}
+		}
+
+		if got := FindLastTimeWithRows(backups, goodAt, []string{"public.notes"}); !got.Equal(tt.want) {
+			t.Errorf("%+v: time = %v", tt, got)
+		}
+	}
+}
