@@ -121,10 +121,11 @@ func (o OtherBackups) WithPrevious(previous OlderBackups) OtherBackups {
 // AddToResult says which of the other backups has rows that are still missing after the restore.
 func (o OtherBackups) AddToResult(ctx context.Context, view *answer.View) {
 	var newer, older *answer.Section
+	var hasNewerRows bool
 	if o.newer.ID != "" || o.older.ID != "" {
 		now := CountLiveRows(ctx, o.reader, o.database)
 		if o.newer.ID != "" {
-			newer = o.describeNewerBackup(ctx, now)
+			newer, hasNewerRows = o.describeNewerBackup(ctx, now)
 		}
 		if o.older.ID != "" {
 			older = o.describeOlderBackup(ctx, now)
@@ -135,7 +136,7 @@ func (o OtherBackups) AddToResult(ctx context.Context, view *answer.View) {
 	}
 
 	// People who go back from backup to backup have seen the newer ones.
-	if newer != nil && newer.Severity == ops.Warning {
+	if hasNewerRows {
 		addBackupSection(view, newer)
 		newer = nil
 	}
@@ -157,11 +158,12 @@ func (o OtherBackups) offerPreviousBackup() *answer.Section {
 	}
 }
 
-func (o OtherBackups) describeNewerBackup(ctx context.Context, now LiveComparison) *answer.Section {
+// describeNewerBackup returns only a note, because users may have deleted the rows on purpose.
+func (o OtherBackups) describeNewerBackup(ctx context.Context, now LiveComparison) (_ *answer.Section, hasRows bool) {
 	lost, err := now.listLostRowsOfPresentTables(ctx, o.newer)
 	started := answer.MomentSpan(o.newer.Started)
 	section := &answer.Section{
-		ID: "newer_backup", Title: "Newer backup", Severity: ops.Warning,
+		ID: "newer_backup", Title: "Newer backup",
 		Buttons: []answer.Button{newCopyButton(RestoreLaterDataButtonName, o.newer)},
 	}
 
@@ -173,14 +175,12 @@ func (o OtherBackups) describeNewerBackup(ctx context.Context, now LiveCompariso
 		const text = "Possibly still missing: %v. The database has lost them since the newer backup from %v."
 		section.Summary = answer.Textf(text, DescribeLostRows(o.lostFirst), started)
 	case err != nil:
-		section.Severity = ops.NoSeverity
 		section.Summary = answer.Textf("The backup from %v is newer. dbbot could not count its rows.", started)
 	default:
 		const text = "The backup from %v is newer, but no table has more rows there. To compare the rows, restore it."
-		section.Severity = ops.NoSeverity
 		section.Summary = answer.Textf(text, started)
 	}
-	return section
+	return section, len(lost)+len(o.lostFirst) > 0
 }
 
 // describeOlderBackup returns nil unless its tables have more rows.

@@ -15,6 +15,34 @@ const maxTableButtons = 3
 type MissingRows struct {
 	tablerows.Losses
 	CopyName, Database string
+
+	namedTables []string // see PreferNamedTables
+}
+
+// PreferNamedTables puts the tables first that an alarm or the person has named, with or without their schemas.
+func (m MissingRows) PreferNamedTables(names []string) MissingRows {
+	m.namedTables = names
+
+	var named, others []tablerows.TableLoss
+	for _, loss := range m.Tables {
+		if m.IsNamed(loss.Table) {
+			loss.IsShortLived = false
+			named = append(named, loss)
+		} else {
+			others = append(others, loss)
+		}
+	}
+	m.Tables = slices.Concat(named, others)
+	return m
+}
+
+// IsNamed takes a quoted name with its schema. Users delete rows daily, so dbbot recommends only such a table.
+func (m MissingRows) IsNamed(table string) bool {
+	qualified := unquoteName(table)
+	_, bare, _ := strings.Cut(qualified, ".")
+	return slices.ContainsFunc(m.namedTables, func(name string) bool {
+		return strings.EqualFold(unquoteName(name), qualified) || strings.EqualFold(name, bare)
+	})
 }
 
 // FormatQuotedName returns the name of a table or column without quotes, and without the schema public.

@@ -36,6 +36,7 @@ func (t Tools) describeWipe(database string, wipe *loss.Wipe) problem.Problem {
 
 	p.Summary = strings.Join(facts, ". ")
 	p.Since = wipe.LastGoodAt
+	p.EmptiedTables = ops.Map(wipe.Tables, func(table loss.Table) string { return table.Name })
 	p.Fix = "Stop what deleted the data, such as tests with this address. Then restore it."
 
 	settings := t.Databases[database]

@@ -192,7 +192,7 @@ func (c CommandSet) checkMoment(call ops.CommandCall, arg command.Arg) error {
 func unknownMomentError(typed string) error {
 	return &ops.Error{
 		Message: "dbbot does not understand the time “" + answer.ShortName(typed) + "”.",
-		Hint:    "Type when the data still existed: 2h, yesterday, monday 14:00 or 2026-12-20.",
+		Hint:    "Type when the data still existed: 2h, yesterday, monday 14:00 or 2026-12-20. Choose tables later.",
 	}
 }
 

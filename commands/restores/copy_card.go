@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -20,6 +21,9 @@ import (
 
 const (
 	maxShownChangedTables = 6 // that the card of a copy names
+
+	// maxButtonsBeforeEarlierData keeps the way to older data visible on a phone.
+	maxButtonsBeforeEarlierData = 2
 
 	// lossSearchTimeout limits the search for missing rows. Without its result, the card offers all tables together.
 	lossSearchTimeout = 3 * time.Minute
@@ -50,6 +54,7 @@ func (t Tools) compareWithCopy(
 	}
 
 	t.addLosses(ctx, &compared, p.Alias, copyName)
+	compared.missing = compared.missing.PreferNamedTables(t.listNamedTables(ctx, p))
 	t.addEarlierData(ctx, &compared, p)
 	return compared
 }
@@ -60,6 +65,10 @@ func (t Tools) addEarlierData(ctx context.Context, compared *copyComparison, p r
 		older := backups.ListOlderBackups(ctx, t.BackupReader, p.Alias, p.RestorePlan.ID)
 		compared.earlierData, compared.earlierButtons = older.Describe(), older.Buttons()
 		if len(compared.earlierButtons) > 0 {
+			if len(p.RestorePlan.Tables) > 0 {
+				tables := strings.Join(p.RestorePlan.Tables, ",")
+				compared.earlierButtons[0].Call.Args[command.CopiedTablesArg] = tables
+			}
 			effect := answer.Textf("“%s” replaces this copy.", backups.TryOlderBackupButtonName)
 			room := t.describeRoomForCopy(ctx, ops.Target{Database: p.Alias}, compared.earlierButtons[0])
 			compared.earlierNote = answer.JoinTexts(" ", append([]answer.Text{effect}, room...)...)
@@ -171,6 +180,10 @@ func (c copyComparison) describeTables() []answer.Text {
 		lines = lines[:maxShownChangedTables]
 		lines = append(lines, answer.Textf("%s more have changed.", ops.FormatCount(hidden, "table")))
 	}
+	isClear := c.hasNamedLoss() || c.missing.IsReset || c.missing.IsEmptied
+	if c.missing.HasLostRows() && !isClear && len(c.earlierButtons) > 0 {
+		lines = append(lines, answer.PlainText("Are these the rows that you miss? If not, try older data."))
+	}
 	if c.hasNoLostRows() && c.earlierData != nil {
 		lines = append(lines, c.earlierData)
 	}
@@ -212,10 +225,23 @@ func (c copyComparison) listRowButtons() []answer.Button {
 	case len(c.missing.DroppedTables) > 0 && !c.missing.HasLostRows():
 		buttons = slices.Insert(buttons, 0, c.missing.NewTableButton(c.missing.DroppedTables[0]))
 	}
-	return slices.Concat(buttons, c.earlierButtons)
+
+	position := maxButtonsBeforeEarlierData
+	if c.missing.IsReset { // the button for the whole database comes first
+		position--
+	}
+	return slices.Insert(buttons, min(position, len(buttons)), c.earlierButtons...)
 }
 
-// listButtons begins with the button that most probably brings the data back.
+// hasNamedLoss reports whether an alarm or the person has named the first table that the card offers.
+func (c copyComparison) hasNamedLoss() bool {
+	if c.missing.HasLostRows() {
+		return c.missing.IsNamed(c.missing.Tables[0].Table)
+	}
+	return len(c.missing.DroppedTables) > 0 && c.missing.IsNamed(c.missing.DroppedTables[0])
+}
+
+// listButtons begins with the button that most probably brings the data back. It is green only with evidence.
 func (t Tools) listButtons(p rewindPlan, copyName string, compared copyComparison) []answer.Button {
 	compared.missing.CopyName, compared.missing.Database = copyName, p.Alias
 	rowButtons := compared.listRowButtons()
@@ -240,7 +266,9 @@ func (t Tools) listButtons(p rewindPlan, copyName string, compared copyCompariso
 		return slices.Concat(databaseButtons, rowButtons, deleteCopy)
 	}
 
-	rowButtons[0].Style = answer.Primary
+	if compared.hasNamedLoss() || compared.hasNoLostRows() && len(compared.earlierButtons) > 0 {
+		rowButtons[0].Style = answer.Primary
+	}
 	return slices.Concat(rowButtons, databaseButtons, deleteCopy)
 }
 

@@ -46,7 +46,7 @@ func StateBeforeLossCommand(t Tools) command.Command {
 			states := ops.MapParallel(targets, func(target ops.Target) *answer.Section {
 				point := wanted.TypedPoint
 				if point == "" {
-					point = t.findLastGoodTime(ctx, target).UTC().Format(time.RFC3339)
+					point = t.findLastGoodTime(ctx, target).UTC().Format(time.RFC3339Nano)
 				}
 				return new(t.stateBeforeLossSection(ctx, wantedPoint{target, point}))
 			})
@@ -55,15 +55,6 @@ func StateBeforeLossCommand(t Tools) command.Command {
 			return view, nil
 		},
 	})
-}
-
-// findLastGoodTime returns the present time unless dbbot has noticed that the database was wiped.
-func (t Tools) findLastGoodTime(ctx context.Context, target ops.Target) time.Time {
-	if wipe, isWiped := command.FindWipe(ctx, t.Alarms, target); isWiped {
-		return wipe.Since
-	}
-
-	return time.Now()
 }
 
 // stateBeforeLossShort is the one entry for getting data back, so it also leads to the other ways. states has a section for each target.
@@ -168,6 +159,10 @@ func (t Tools) offerEarlierBackup(
 		offerEarlierBackupFirst(section, earlier, loss)
 	} else {
 		offerEarlierBackupSecond(section, earlier, loss, lostSinceLater)
+	}
+
+	if earlier.IsKeptForLoss() && earlierLoss.IsAmbiguous() {
+		section.Buttons[0].Style = answer.Ordinary
 	}
 }
 

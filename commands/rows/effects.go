@@ -188,8 +188,9 @@ func addWriteEffects(view *answer.View, write tablerows.WritePreview) {
 // nothingRestorableError is for rows that differ, but all of which dbbot would skip.
 func nothingRestorableError(skipped []tablerows.SkippedRows) *ops.Error {
 	return &ops.Error{
-		Message: "dbbot can restore no row. " + strings.Join(answer.FormatTexts(describeSkippedRows(skipped)), " "),
-		Hint:    "First restore the missing rows, or change the rows that have the unique values.",
+		Message: "dbbot can restore no row. " +
+			"First restore the missing rows, or change the rows that have the unique values.",
+		Hint: strings.Join(answer.FormatTexts(describeSkippedRows(skipped)), " "),
 	}
 }
 

@@ -2,12 +2,10 @@ package rows
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
-	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/tablerows"
 )
 
@@ -15,6 +13,7 @@ import (
 const stillMissingTimeout = time.Minute
 
 // stillMissingSection says which rows of the copy the database lacks after a restore. It is nil if there are none.
+// It is only a note, because users delete rows daily.
 func (t Tools) stillMissingSection(ctx context.Context, plan rowChangePlan, source copySource) *answer.Section {
 	ctx, cancel := context.WithTimeout(ctx, stillMissingTimeout)
 	defer cancel()
@@ -34,11 +33,6 @@ func (t Tools) stillMissingSection(ctx context.Context, plan rowChangePlan, sour
 	section.Summary = answer.PlainText("The copy still has rows that the database lacks:")
 	if len(missing.Tables) > 0 {
 		section.Buttons = missing.ListButtons()
-	}
-
-	hasFewerRows := func(table tablerows.UncomparedTable) bool { return table.FewerRows > 0 }
-	if missing.HasLostRows() || slices.ContainsFunc(missing.Uncompared, hasFewerRows) {
-		section.Severity = ops.Warning
 	}
 	return section
 }
