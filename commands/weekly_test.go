@@ -62,7 +62,7 @@ func newWeekFixture() *weekFixture {
 	wf.ReadAt = monday
 	wf.Alarms.History.Ended = []alarm.PastAlarm{{Database: "orders", BeganAt: daysAgo(2), EndedAt: daysAgo(2).Add(4 * time.Minute)}}
 	for day := range 7 {
-		b := backup.Backup{LastVerification: &backup.Verification{}}
+		b := backup.Backup{LastVerification: &backup.Verification{Method: backup.VerifyByRestoring}}
 		b.Started, b.Finished, b.Archive.Size = daysAgo(day), daysAgo(day), 40<<20
 		b.Contents.Tables = []backup.Table{{Schema: "public", Name: "events", Bytes: int64(200-10*day) << 20}}
 		wf.Backups = append(wf.Backups, b)

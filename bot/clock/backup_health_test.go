@@ -55,13 +55,15 @@ var backupHealthCases = map[string]backupHealthCase{
 	},
 	"verify: weekly": {
 		nights: nights{onlyRead, onlyRead, onlyRead, restored}, verify: "weekly",
-		severity: ops.OK, weeklyFigure: "4 of 4 verified",
+		severity: ops.OK, weeklyFigure: "1 of 4 verified (3 read, not restored)",
 	},
 	"verify: never": {
-		nights: nights{onlyRead, onlyRead}, verify: "never", severity: ops.OK, weeklyFigure: "2 of 2 verified",
+		nights: nights{onlyRead, onlyRead}, verify: "never", severity: ops.OK,
+		weeklyFigure: "0 of 2 verified (2 read, not restored)",
 	},
 	"no room for a test restore": {
-		nights: nights{noRoom, noRoom, restored}, verify: "each", severity: ops.OK, weeklyFigure: "3 of 3 verified",
+		nights: nights{noRoom, noRoom, restored}, verify: "each", severity: ops.OK,
+		weeklyFigure: "1 of 3 verified (2 read, not restored)",
 	},
 	"offline key": {
 		nights: nights{onlyChecksum, onlyChecksum}, lacksKey: true,

@@ -21,6 +21,8 @@ type Document struct {
 	Code     []DocumentCode    `json:"code,omitempty"`
 	Charts   []DocumentChart   `json:"charts,omitempty"`
 	Notes    []string          `json:"notes,omitempty"`
+
+	NotChecked NotChecked `json:"not_checked,omitzero"` // only in a plan
 }
 
 // DocumentSection is a Section. Checks that are unknown for the same reason share one section: ID is that of the first
@@ -77,7 +79,7 @@ var formerLineKeys = map[string]string{"running": "at work", "cache_hits": "foun
 func MarshalDocument(v View) ([]byte, error) {
 	d := Document{
 		Title: cmp.Or(v.JSONTitle, v.Title), Headline: v.FirstAnswer().Title, Severity: v.Verdict(),
-		Lead: v.Lead.String(), Notes: FormatTexts(v.Notes),
+		Lead: v.Lead.String(), Notes: FormatTexts(v.Notes), NotChecked: v.NotChecked,
 	}
 	for _, part := range v.Parts {
 		switch {

@@ -7,9 +7,16 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
+// NotChecked has a reason for each kind of evidence that a plan lacks. Scripts rely on its keys.
+type NotChecked struct {
+	Rehearsal      string `json:"rehearsal,omitempty"`
+	LiveStatements string `json:"live_statements,omitempty"`
+}
+
 // Verdict is the one severity of an answer, for the colour of both titles, JSON and the exit code. It is never better
 // than a section of the first answer, or than a problem in the title of the details. Only the first answer can make it
-// green. A title without a severity judges nothing, whatever it lists.
+// green. A title without a severity judges nothing, whatever it lists. A plan that was not tried has no verdict,
+// unless it has a problem.
 func (v View) Verdict() ops.Severity {
 	switch {
 	case v.Short != nil && v.Severity > ops.OK:
@@ -19,7 +26,12 @@ func (v View) Verdict() ops.Severity {
 	case v.isDetails || v.Severity == ops.NoSeverity:
 		return v.Severity
 	}
-	return max(v.Severity, v.worstSection().Severity)
+
+	verdict := max(v.Severity, v.worstSection().Severity)
+	if verdict == ops.OK && v.NotChecked.Rehearsal != "" {
+		return ops.NoSeverity
+	}
+	return verdict
 }
 
 // worstSection returns the first of the sections with the worst severity, or an empty one.

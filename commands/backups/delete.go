@@ -36,7 +36,7 @@ func checkDeletable(k DatabaseBackups, b backup.Backup) error {
 	switch newest := k.NewestVerified(); {
 	case newest != nil && newest.ID == b.ID:
 		return &ops.Error{
-			Message: fmt.Sprintf("%s is the latest verified backup of %s, so dbbot does not delete it.", b.ID,
+			Message: fmt.Sprintf("%s is the latest good backup of %s, so dbbot does not delete it.", b.ID,
 				answer.ShortName(k.Target.Database)),
 			Hint: "Take a newer backup first: /db backup now " + command.QuoteArg(k.Target.Database) + ".",
 		}

@@ -65,10 +65,33 @@ func (d DatabaseBackups) describeLatestAndAge(health backup.Health) answer.Text 
 
 // NameLatest returns "verified backup" or "backup".
 func NameLatest(health backup.Health) string {
-	if health.IsLatestVerified() {
+	if health.Latest != nil && health.Latest.IsTestRestored() {
 		return "verified backup"
 	}
 	return "backup"
+}
+
+// nameGoodBackup returns the subject of a sentence about the latest backup that dbbot has opened without a problem.
+func nameGoodBackup(b backup.Backup) string {
+	if b.IsTestRestored() {
+		return "The latest verified backup"
+	}
+	return "The latest good backup (" + OnlyReadText + ")"
+}
+
+// DescribeLastTestRestore returns a few words with its age, or "" if no backup has passed one.
+func (d DatabaseBackups) DescribeLastTestRestore() string {
+	var last time.Time
+	for _, b := range d.Backups {
+		if b.IsTestRestored() && b.LastVerification.At.After(last) {
+			last = b.LastVerification.At
+		}
+	}
+
+	if last.IsZero() {
+		return ""
+	}
+	return "last test restore " + answer.FormatElapsed(d.ReadAt, last) + " ago"
 }
 
 // keyProblem says why dbbot does not open the backups, and what helps.

@@ -215,7 +215,8 @@ func (d DatabaseBackups) retentionDecisions() map[backup.ID]backup.RetentionDeci
 func (d DatabaseBackups) DescribeOtherVerified(excluded backup.ID) string {
 	for _, b := range d.Backups {
 		if b.IsVerified() && b.ID != excluded {
-			return fmt.Sprintf("The latest verified backup is %s, taken %s ago.", b.ID, answer.FormatElapsed(d.ReadAt, b.Started))
+			age := answer.FormatElapsed(d.ReadAt, b.Started)
+			return fmt.Sprintf("%s is %s, taken %s ago.", nameGoodBackup(b), b.ID, age)
 		}
 	}
 	return "No other backup of " + answer.ShortName(d.Target.Database) + " is verified."

@@ -58,6 +58,9 @@ func (d DatabaseBackups) summarizeLatest(health backup.Health) databaseSummary {
 
 	summary.fact = answer.Textf("Latest %s: %v", kind, d.describeBackupTime(*latest))
 	short.Lead = answer.Textf("The latest %s is from %v: %s.", kind, answer.MomentSpan(latest.Started), describeSizeAndRows(latest.Manifest))
+	if latest.IsOnlyRead() {
+		summary.fact = answer.Textf("%v, %s", summary.fact, OnlyReadText)
+	}
 	if health.IsLatestVerified() {
 		short.Lead = answer.Textf("%v %s", short.Lead, passedVerificationText[latest.LastVerification.Method])
 	}
@@ -68,7 +71,7 @@ func (d DatabaseBackups) summarizeLatest(health backup.Health) databaseSummary {
 	}
 
 	addMissingData(short, *latest)
-	addDifferingObjects(short, latest.LastVerification.IncompleteObjects)
+	addLimitsOfTest(short, *latest.LastVerification)
 	return summary
 }
 

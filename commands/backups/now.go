@@ -221,6 +221,9 @@ func (t Tools) addVerificationResult(ctx context.Context, taken backup.Backup, v
 	if verification.Method == backup.VerifyByChecksum {
 		view.Title = "Backup taken, checksum OK"
 	}
+	if taken.IsOnlyRead() {
+		view.Title, view.JSONTitle = "Backup taken and "+OnlyReadText, view.Title
+	}
 	view.AddSection(section)
 	if fault != nil {
 		view.Title = "Backup failed verification"

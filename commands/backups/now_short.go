@@ -42,7 +42,7 @@ func (d DatabaseBackups) takenBackupShort(b backup.Backup) *answer.View {
 		short.Lead = answer.Textf("%s. %s", describeSizeAndRows(b.Manifest), passedVerificationText[v.Method])
 		short.AddProblem(ops.Warning, answer.NonEmptyLines(v.NotRestoredReason)...)
 		addMissingData(short, b)
-		addDifferingObjects(short, v.IncompleteObjects)
+		addLimitsOfTest(short, *v)
 	}
 	return short
 }
@@ -60,11 +60,13 @@ func (d DatabaseBackups) verifiedBackupShort(id backup.ID, v backup.Verification
 		return short
 	case v.Method == backup.VerifyByChecksum:
 		short.Severity, short.Title = ops.Warning, "The backup of "+name+" has the right checksum"
+	case v.Method == backup.VerifyByReading:
+		short.Title = "The backup of " + name + " is readable"
 	}
 
 	short.Lead = answer.PlainText(passedVerificationText[v.Method])
 	short.AddProblem(ops.Warning, answer.NonEmptyLines(v.NotRestoredReason)...)
-	addDifferingObjects(short, v.IncompleteObjects)
+	addLimitsOfTest(short, v)
 	return short
 }
 
@@ -84,7 +86,7 @@ func (d DatabaseBackups) notTakenView(state string) answer.View {
 	view.Short.Severity = ops.Critical
 
 	if newest := d.JudgeHealth().Verified; newest != nil {
-		view.Short.Lead = answer.Textf("The latest verified backup is from %v.", d.describeBackupTime(*newest))
+		view.Short.Lead = answer.Textf("%s is from %v.", nameGoodBackup(*newest), d.describeBackupTime(*newest))
 	}
 	view.Short.Notes = answer.NonEmptyTexts(d.describeNextBackup())
 	return view

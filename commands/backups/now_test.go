@@ -222,7 +222,7 @@ func TestBackupNoticeSaysWhyThereWasNoTestRestore(t *testing.T) {
 	f.notRestoredReason = "A test restore needs about 312 MB, and the server has 231 MB left."
 	output, err := RunAsText(t, tools, "backup now orders")
 	short, _, _ := strings.Cut(output, "--- Details ---")
-	if err != nil || !strings.Contains(short, "without a test restore") || !strings.Contains(short, f.notRestoredReason) {
+	if err != nil || !strings.Contains(short, "read, not restored") || !strings.Contains(short, f.notRestoredReason) {
 		t.Errorf("notice = %s, %v, want the reason", short, err)
 	}
 }

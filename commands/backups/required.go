@@ -14,8 +14,8 @@ import (
 func TakeRequiredBackup(
 	ctx context.Context, taker RequiredBackupTaker, alias string, r approval.Request, consequence string,
 	progress ops.Progress,
-) (backup.ID, error) {
-	id, err := taker.TakeBackupBeforeMigration(ctx, alias, r,
+) (backup.Backup, error) {
+	taken, err := taker.TakeBackupBeforeMigration(ctx, alias, r,
 		func(phase string, done, total int64) { progress("backup first: "+phase, done, total) })
 	if err != nil {
 		err = &ops.Error{
@@ -23,5 +23,5 @@ func TakeRequiredBackup(
 			Hint:    "Request it again when backups work.", Cause: err,
 		}
 	}
-	return id, err
+	return taken, err
 }

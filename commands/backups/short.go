@@ -38,14 +38,23 @@ func (d DatabaseBackups) describeFallback(excluded backup.ID) answer.Text {
 	if len(others) == 0 {
 		return answer.Textf("%s has no other verified backup.", answer.ShortName(d.Target.Database))
 	}
-	return answer.Textf("The latest verified backup is from %v.", d.describeBackupTime(others[0]))
+	return answer.Textf("%s is from %v.", nameGoodBackup(others[0]), d.describeBackupTime(others[0]))
 }
 
 // passedVerificationText says what a verification without problems has shown.
 var passedVerificationText = map[backup.VerifyMethod]string{
 	backup.VerifyByRestoring: "Verified by a test restore.",
-	backup.VerifyByReading:   "Verified by reading it, without a test restore.",
+	backup.VerifyByReading:   "It was " + OnlyReadText + ".",
 	backup.VerifyByChecksum:  "Only the checksum is tested. " + missingKeyText,
+}
+
+// addLimitsOfTest says what a passed verification has not shown, and how a real restore would differ.
+func addLimitsOfTest(short *answer.View, v backup.Verification) {
+	short.AddProblem(ops.Warning, answer.NonEmptyLines(v.RestoreWarning)...)
+	if len(v.Untested) > 0 {
+		short.AddParagraph(ops.NoSeverity, answer.Textf("Not tested: %s.", answer.JoinNames(v.Untested)))
+	}
+	addDifferingObjects(short, v.IncompleteObjects)
 }
 
 const damagedIndexText = "The live database is damaged: it has duplicates despite a unique index. " +

@@ -115,11 +115,14 @@ func (d DatabaseBackups) backupShort(b backup.Backup, requester answer.Text) *an
 	default:
 		if b.IsVerified() {
 			short.Title = subject + " is verified"
+			if b.IsOnlyRead() {
+				short.Title = subject + " is readable"
+			}
 			look := command.RewindLookInfo.Call(string(b.ID), b.Database)
 			short.Buttons = []answer.Button{{Name: command.ViewPastDataButtonName, Call: look}}
 		}
 		short.AddParagraph(ops.NoSeverity, answer.PlainText(passedVerificationText[v.Method]))
-		addDifferingObjects(short, v.IncompleteObjects)
+		addLimitsOfTest(short, *v)
 	}
 
 	addMissingData(short, b)

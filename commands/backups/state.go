@@ -125,10 +125,13 @@ func backupDuration(m backup.Manifest) string {
 	return ops.Duration(duration).String()
 }
 
+// OnlyReadText replaces "verified" for a backup without a test restore.
+const OnlyReadText = "read, not restored"
+
 // verifyLevelText describes a backup that passed its verification.
 var verifyLevelText = map[backup.VerifyMethod]string{
 	backup.VerifyByChecksum:  "not verified, only its checksum is OK",
-	backup.VerifyByReading:   "verified by reading it",
+	backup.VerifyByReading:   OnlyReadText,
 	backup.VerifyByRestoring: "verified by restoring it",
 }
 
@@ -226,6 +229,8 @@ func (b BackupState) ShortStatus() string {
 		return "first backup " + b.DescribeFirstBackup()
 	case health.Latest == nil:
 		return "no verified backup"
+	case health.Latest.IsOnlyRead():
+		return "backup " + answer.FormatElapsed(b.ReadAt, health.Latest.Started) + " ago, " + OnlyReadText
 	default:
 		return NameLatest(health) + " " + answer.FormatElapsed(b.ReadAt, health.Latest.Started) + " ago"
 	}

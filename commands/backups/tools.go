@@ -65,5 +65,7 @@ type RequiredBackupTaker interface {
 	// backup store.
 	NewestVerified(ctx context.Context, database string) (newest *backup.Backup, configured bool, err error)
 	// TakeBackupBeforeMigration takes and verifies a backup as a part of a request. It holds no lock after it returns.
-	TakeBackupBeforeMigration(ctx context.Context, database string, r approval.Request, progress ops.Progress) (backup.ID, error)
+	TakeBackupBeforeMigration(
+		ctx context.Context, database string, r approval.Request, progress ops.Progress,
+	) (backup.Backup, error)
 }

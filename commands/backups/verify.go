@@ -90,10 +90,13 @@ func (v VerifyPlan) notVerifiedView(state answer.Text) answer.View {
 	return answer.View{Title: "Not verified", Lead: state}.WithShortTitle("The backup of " + answer.ShortName(v.Alias) + " was not verified")
 }
 
-// verifiedTitle calls no backup verified that dbbot could not decrypt.
+// verifiedTitle calls no backup verified that dbbot has not restored.
 func verifiedTitle(v backup.Verification) string {
 	if v.Method == backup.VerifyByChecksum {
 		return "Checksum of the backup OK"
+	}
+	if v.Method == backup.VerifyByReading {
+		return "Backup " + OnlyReadText
 	}
 	return "Backup verified"
 }

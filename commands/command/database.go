@@ -29,6 +29,8 @@ type Database struct {
 
 	WritesCommitStatuses bool
 	ReleaseGates         []string // where releases wait for it: the names of apps, and release.StatusGate
+
+	NoRehearsalReason string // a sentence if this process never rehearses, whatever the settings say
 }
 
 func (d Database) HasMigrations() bool { return d.Migrations.Tool != "" }

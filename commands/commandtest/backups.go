@@ -126,11 +126,14 @@ func (f *FakeRequiredBackups) NewestVerified(context.Context, string) (*backup.B
 
 func (f *FakeRequiredBackups) TakeBackupBeforeMigration(
 	_ context.Context, _ string, _ approval.Request, progress ops.Progress,
-) (backup.ID, error) {
+) (backup.Backup, error) {
 	f.TakenCount++
 	progress("dumping", 1, 2)
 	if f.OnTake != nil {
 		f.OnTake()
 	}
-	return "orders-20261123-030000-7f3a", f.TakeErr
+	return backup.Backup{
+		Manifest:         backup.Manifest{ID: "orders-20261123-030000-7f3a"},
+		LastVerification: &backup.Verification{Method: backup.VerifyByRestoring},
+	}, f.TakeErr
 }

@@ -25,6 +25,9 @@ const optionalReadTimeout = 30 * time.Second
 // readBackupRequirement reads the newest backup, and asks the provider for its restore points.
 func (t Tools) readBackupRequirement(ctx context.Context, target ops.Target, risk ops.Risk) backupRequirement {
 	b := backupRequirement{database: target.Database, rule: t.Policy.Rule(risk, target), now: time.Now()}
+	if rules := t.Databases[target.Database].Backups; rules != nil {
+		b.verifyPolicy = rules.VerifyPolicy
+	}
 	ctx, cancel := context.WithTimeout(ctx, optionalReadTimeout)
 	defer cancel()
 	ops.RunParallel(
@@ -142,7 +145,7 @@ func (b backupRequirement) section(irreversible []string) *answer.Section {
 		if b.newestVerified == nil && b.storeError == nil {
 			s.Severity = ops.NoSeverity
 		}
-		s.Lines = append(s.Lines, answer.PlainText("dbbot first takes and verifies a backup. If that fails, nothing is run."))
+		s.Lines = append(s.Lines, answer.PlainText(b.announceBackup()+" If that fails, nothing is run."))
 	}
 	if len(irreversible) == 0 {
 		return s
@@ -239,7 +242,7 @@ func (m MigrationPlan) recovery() RecoveryPlan {
 
 // recoveryPoint is the backup and the restore point from before a migration, with which people can go back.
 type recoveryPoint struct {
-	backupID     backup.ID
+	taken        backup.Backup // zero without a backup
 	restorePoint restorepoint.Point
 	past         restorepoint.History // the provider's restore points; Service is empty if there is no restore point
 }
@@ -251,7 +254,7 @@ func (t Tools) createRecoveryPoint(
 ) (created recoveryPoint, err error) {
 	if p.Backup == policy.BeforeMigration {
 		progress("taking a backup", 0, 0)
-		created.backupID, err = backups.TakeRequiredBackup(ctx, t.RequiredBackups, alias, r, consequence, progress)
+		created.taken, err = backups.TakeRequiredBackup(ctx, t.RequiredBackups, alias, r, consequence, progress)
 		if err != nil {
 			return created, err
 		}
@@ -296,10 +299,26 @@ func (t Tools) readDatabaseTime(ctx context.Context, database string) (time.Time
 }
 
 func (r recoveryPoint) backupNotes() []answer.Text {
-	if r.backupID == "" {
+	if r.taken.ID == "" {
 		return nil
 	}
-	return []answer.Text{{{Text: "Backup taken and verified before: "}, backups.LiteralBackupID(r.backupID)}}
+
+	id := backups.LiteralBackupID(r.taken.ID)
+	if r.taken.IsTestRestored() {
+		return []answer.Text{answer.Textf("Backup taken and verified before: %v", id)}
+	}
+	return []answer.Text{answer.Textf("Backup taken before: %v%s", id, r.describeMissingTest())}
+}
+
+// describeMissingTest returns the words to append to the backup's id if it has had no test restore.
+func (r recoveryPoint) describeMissingTest() string {
+	switch {
+	case r.taken.IsTestRestored():
+		return ""
+	case r.taken.IsOnlyRead():
+		return " (" + backups.OnlyReadText + ")"
+	}
+	return " (not verified)"
 }
 
 // addRecoverySection adds buttons to the result of a migration, with which people can look at the earlier data or restore it.
@@ -307,9 +326,9 @@ func (r recoveryPoint) addRecoverySection(view answer.View, alias string) answer
 	view.Notes = append(view.Notes, r.backupNotes()...)
 	section := answer.Section{
 		ID: "restore_point", Title: "Restore point", Severity: ops.OK,
-		Summary: answer.Textf("the backup %v", backups.LiteralBackupID(r.backupID)),
+		Summary: answer.Textf("the backup %v%s", backups.LiteralBackupID(r.taken.ID), r.describeMissingTest()),
 	}
-	path, point := command.RestoreOverInfo.Path, string(r.backupID)
+	path, point := command.RestoreOverInfo.Path, string(r.taken.ID)
 	warning := "The live database loses all changes since this backup."
 	switch {
 	case r.past.Service != "":
@@ -319,7 +338,7 @@ func (r recoveryPoint) addRecoverySection(view answer.View, alias string) answer
 		if !r.restorePoint.ExpiresAt.IsZero() {
 			section.Lines = []answer.Text{answer.Textf("It is kept until %v.", answer.MomentSpan(r.restorePoint.ExpiresAt))}
 		}
-	case r.backupID == "":
+	case r.taken.ID == "":
 		return view
 	}
 	if r.past.NoCopyReason == "" {
@@ -345,7 +364,7 @@ func (t Tools) findRecoveryPoint(ctx context.Context, r approval.Request, alias 
 	if p.Backup == policy.BeforeMigration {
 		k, _ := t.Backups.ReadDatabaseBackups(ctx, ops.Target{Database: alias})
 		if b := k.FindByRequest(r); b != nil {
-			found.backupID = b.ID
+			found.taken = *b
 		}
 	}
 	provider := t.Databases[alias].Provider

@@ -84,7 +84,11 @@ func TestMigrationPlanDescribesNewestBackup(t *testing.T) {
 		{"none", never, &FakeRequiredBackups{}, "Backup: critical, there is no verified backup\n  " + oneWay + "take one with /db backup now orders."},
 		{"no store", policy.Rule{}, nil, "Backup: warning, none: no backup store is configured"},
 		{"unseen", policy.Rule{}, &FakeRequiredBackups{ReadErr: &ops.Error{Message: "It hangs."}}, "Backup: unknown, the backup store could not be read: It hangs."},
-		{"first", policy.Rule{Backup: policy.BeforeMigration}, &FakeRequiredBackups{}, "Backup: there is no verified backup\n  dbbot first takes and verifies a backup. If that fails, nothing is run.\n  " + oneWay + "the one that dbbot takes first."},
+		{
+			"first", policy.Rule{Backup: policy.BeforeMigration}, &FakeRequiredBackups{},
+			"Backup: there is no verified backup\n  dbbot first takes a backup. If that fails, nothing is run.\n  " +
+				oneWay + "the one that dbbot takes first.",
+		},
 		{"severe", policy.Rule{Approve: &policy.RequiredApprovals{By: []string{"leads"}, Count: 1, Severe: 3}}, nil, "More approvals: critical, the linter found severe problems, so 3 must approve, not 1"},
 	}
 	for _, tt := range tests {

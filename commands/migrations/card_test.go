@@ -15,9 +15,19 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/review/rehearse"
 )
 
 const addGiftNote = "ALTER TABLE orders ADD COLUMN gift_note text;"
+
+// newTriedCardFixture is newCardFixture with one file, which has passed a rehearsal.
+func newTriedCardFixture(t *testing.T, sql string) *MigrationFixture {
+	t.Helper()
+	s := newCardFixture(t, sql)
+	s.Tools.Rehearsals = FakeRehearser{}
+	s.Trace = rehearse.Trace{Server: "a temporary server", Steps: make([]rehearse.Step, 1)}
+	return s
+}
 
 // newCardFixture has a small table on a database at version 3, and one pending migration for each text.
 func newCardFixture(t *testing.T, pending ...string) *MigrationFixture {

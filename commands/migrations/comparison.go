@@ -1,7 +1,6 @@
 package migrations
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -10,7 +9,6 @@ import (
 	"github.com/dbbot/dbbot/ops/review/access"
 	"github.com/dbbot/dbbot/ops/review/compare"
 	"github.com/dbbot/dbbot/ops/review/lint"
-	"github.com/dbbot/dbbot/ops/review/rehearse"
 	"github.com/dbbot/dbbot/ops/sql/script"
 )
 
@@ -53,40 +51,6 @@ func furtherEffectsSection(effects []effect) *answer.Section {
 		ID: "further_effects", Title: "Further effects on the application", Summary: answer.PlainText("seen in the rehearsal"),
 		Lines: answer.TruncateLines(maxFurtherEffectLines, slices.Concat(effects...), "%d further lines are not shown."),
 	}
-}
-
-// notTriedSection says what the rehearsal has not tried although the migrations affect it. It is nil if there is nothing.
-func (m migrationPreview) notTriedSection() *answer.Section {
-	trace := m.Rehearsal
-	reason := cmp.Or(m.Unchecked.DistrustReason, trace.StopReason, trace.UncomparedReason)
-	changesPolicies := slices.ContainsFunc(m.Findings, withEffect(access.ChangedPolicy))
-	skipped := slices.IndexFunc(trace.Steps, func(s rehearse.Step) bool { return s.RefusalReason != "" })
-	switch {
-	case trace.RefusalReason != "":
-		reason = trace.RefusalReason
-	case reason == "" && skipped >= 0 && skipped < len(m.steps):
-		reason = answer.ShortName(m.steps[skipped].Step.Migration.Name) + " was not rehearsed. " + trace.Steps[skipped].RefusalReason
-	case trace.Comparison != nil && changesPolicies && len(trace.Comparison.UntriedRoles) > 0:
-		reason = "dbbot could not try the policies as " + formatRoles(trace.Comparison.UntriedRoles) + "."
-	case trace.Comparison != nil && len(trace.Comparison.MissingObjects) > 0:
-		reason = describeMissingObjects(trace.Comparison.MissingObjects)
-	case trace.Comparison != nil && len(trace.Comparison.UntriedCode) > 0 && !m.hasFailedInUse(*trace.Comparison):
-		reason = "dbbot could not try " + answer.JoinNames(trace.Comparison.UntriedCode) +
-			". The code is too slow, writes too much, or cannot be read."
-	}
-
-	if reason == "" {
-		return nil
-	}
-	return &answer.Section{ID: "not_tried", Title: "Not tried", Severity: ops.Unknown, Summary: answer.PlainText(reason)}
-}
-
-func describeMissingObjects(objects []string) string {
-	missing := objects[0]
-	if len(objects) > 1 {
-		missing += " and " + ops.FormatCount(len(objects)-1, "other object")
-	}
-	return "The copy lacks " + missing + ", so dbbot could not try all code that this change affects."
 }
 
 func groupAccessFailures(failures []compare.AccessFailure) effectGroup {

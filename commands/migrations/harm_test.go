@@ -41,7 +41,7 @@ func TestOfferAndRequestEndWithHarmAndHaveNoGreenButton(t *testing.T) {
 		},
 		{"DROP FUNCTION f()", "The function f is dropped. Code and functions that call it fail.", answer.Ordinary},
 	} {
-		r := planRequest(t, newCardFixture(t, tt.sql), "migrate up orders")
+		r := planRequest(t, newTriedCardFixture(t, tt.sql), "migrate up orders")
 		offer := requests.OfferView(r, answer.PlainText("Leads decide."))
 		style := requests.ChooseButtonStyle(requests.JudgeRequest(r, requests.CardFacts{}))
 		if style != tt.style || offer.Buttons[0].Style != tt.style {

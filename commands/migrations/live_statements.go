@@ -73,6 +73,7 @@ func (m migrationPreview) splitFailingStatements(failing []compare.LiveStatement
 func (m migrationPreview) groupLiveStatements(report compare.Report) effectGroup {
 	failing, earlier := m.splitFailingStatements(report.Statements.Failing)
 	checked, total := report.Statements.Checked-len(earlier), report.Statements.Total-len(earlier)
+	total += report.Statements.HiddenCount
 	narrows := func(r compare.Restriction) bool { return !r.OnlyWidens }
 	dependsOnRequests := slices.ContainsFunc(report.Restrictions, narrows) || len(m.listAmbiguousEmbeddings()) > 0
 	if checked == 0 || len(failing) == 0 && (dependsOnRequests || m.WillFail() || m.hasFailedInUse(report)) {
@@ -246,12 +247,12 @@ func describeUncheckedStatements(report compare.StatementReport) string {
 	case report.UnreadReason != "":
 		return "Live statements were not checked. " + report.UnreadReason
 	case report.HiddenCount > 0:
-		return "The statements of other roles were not checked, because the role of url lacks pg_monitor."
+		return hiddenStatementText
 	case report.Total == 0:
 		return "pg_stat_statements has no live statements to check."
 	case report.Checked < report.Total:
 		return ops.FormatCount(report.Total-report.Checked, "live statement") +
-			" could not be planned before the migrations, or may run code that the copy lacks."
+			" could not be planned before the migrations, may run code that the copy lacks, or exceeded dbbot's limits."
 	}
 	return ""
 }

@@ -1,6 +1,7 @@
 package migrations
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -120,6 +121,9 @@ func (t Tools) previewAndRehearseMigration(
 		return a, err
 	}
 
+	if !request.CanRehearse {
+		a.Unchecked.NoRehearsalReason = cmp.Or(t.Databases[a.Target.Database].NoRehearsalReason, rehearsalIsOffText)
+	}
 	if len(a.releases.apps) > 0 && len(a.FindBreakingChanges()) > 0 {
 		a.usedColumns, _ = t.readUsedColumns(ctx, a.DatabaseMigrations) // a deferral reads them again, or fails
 		a.commitEnds = t.listLastMigrationsOfWaitingCommits(ctx, a.Target)

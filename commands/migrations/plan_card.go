@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
@@ -38,22 +39,36 @@ func (m migrationPreview) shortPlanView(details answer.View, asker command.Asker
 
 	short := answer.NewShort(details.Severity, m.describeFailureRisk()+formatPlanTitle(m.steps, m.Result))
 	short.Forecast, short.Harm = m.describeFailureRisk(), m.summarizeHarm()
+	short.NotChecked = details.NotChecked
 	short.PastTitle = formatOutcomeTitle(m.steps, m.Result)
 	short.AddWithSeverity(append(problems, m.blockedTablesParagraph())...)
 	short.AddSections(m.batchAdviceParagraph())
 	addAdvice(short, m.renameSection(), liveCodeAdvice)
 	short.AddWithSeverity(m.recoveryParagraph())
 	short.AddParagraph(ops.NoSeverity, m.describeUnusualSteps()...)
+	if skipped := m.notTriedSection(); skipped != nil && skipped.Severity == ops.NoSeverity { // otherwise a problem
+		short.AddSections(requests.AsParagraph(*skipped))
+	}
 	addReadableSQL(short, m.joinRedactedSQL())
 
-	if short.Severity == ops.OK && !slices.ContainsFunc(m.Findings, isAllowed) {
-		short.AddParagraph(ops.OK, answer.PlainText(answer.JoinNonEmpty(" ", "dbbot found no data loss and no long locks.", m.describeRehearsal())))
-	}
+	m.addEvidence(short)
 	short.AddSections(append(evidence, m.untriedRowsParagraph())...)
 
 	names := ops.Map(m.steps, func(s apply.PreparedStep) string { return s.Step.Migration.Name })
 	short.Notes = []answer.Text{answer.JoinTexts(" · ", answer.PlainText(formatNameRange(names)), commitLink(m.Set.Commit))}
 	return short
+}
+
+// addEvidence says what a harmless verdict rests on, and what the rehearsal has not shown.
+func (m migrationPreview) addEvidence(short *answer.View) {
+	gaps := m.describeGapsOfRehearsal()
+	if short.Verdict() != ops.OK || slices.ContainsFunc(m.Findings, isAllowed) {
+		short.AddParagraph(ops.NoSeverity, answer.NonEmptyLines(gaps)...)
+		return
+	}
+
+	text := answer.JoinNonEmpty(" ", "dbbot found no data loss and no long locks.", m.describeRehearsal(), gaps)
+	short.AddParagraph(ops.OK, answer.PlainText(text))
 }
 
 // addAdvice skips nil sections. Advice counts for the verdict, but has no colour.
@@ -75,7 +90,11 @@ func splitFurtherSections(details answer.View) (problems, evidence []*answer.Sec
 		case s == nil, s.OnlyInFull, slices.Contains(sectionsWithOwnShortForm, s.ID):
 		case s.Severity == ops.NoSeverity && !slices.Contains(neutralEvidenceSections, s.ID):
 		case s.Severity <= ops.OK:
-			evidence = append(evidence, requests.AsParagraph(*s))
+			paragraph := requests.AsParagraph(*s)
+			if details.NotChecked.Rehearsal != "" { // its colour would be that of the card
+				paragraph.Severity = ops.NoSeverity
+			}
+			evidence = append(evidence, paragraph)
 		default:
 			problems = append(problems, requests.AsParagraph(*s))
 		}
@@ -242,7 +261,7 @@ func (m migrationPreview) recoveryParagraph() *answer.Section {
 		return paragraph(ops.NoSeverity, "dbbot first creates a restore point at "+b.restorePoint.Past.Service+"."+
 			m.describeRecoveryGap("restore point"))
 	case b.rule.Backup == policy.BeforeMigration:
-		return paragraph(ops.NoSeverity, "dbbot first takes and verifies a backup."+m.describeRecoveryGap("backup"))
+		return paragraph(ops.NoSeverity, b.announceBackup()+m.describeRecoveryGap("backup"))
 	case len(m.DataLossFindings()) == 0:
 		return nil
 	case b.storeError != nil:
@@ -257,8 +276,27 @@ func (m migrationPreview) recoveryParagraph() *answer.Section {
 	if !b.newestVerified.IsVerified() {
 		return paragraph(ops.Warning, "Only a backup can undo this. The latest is "+age+" old, and dbbot could only compare its checksum.")
 	}
+	if b.newestVerified.IsOnlyRead() {
+		latest := "The latest is " + age + " old, and was " + backups.OnlyReadText + "."
+		return paragraph(ops.NoSeverity, "Only a backup can undo this. "+latest+m.describeRecoveryGap("backup"))
+	}
 	return paragraph(ops.NoSeverity, "Only a backup can undo this. The latest verified one is "+age+" old."+
 		m.describeRecoveryGap("backup"))
+}
+
+// announceBackup promises no test restore, because only the run shows whether a server has room for one. It says so if
+// the settings or the last backup speak against one.
+func (b backupRequirement) announceBackup() string {
+	last := b.newestVerified
+	switch {
+	case last != nil && !last.IsVerified():
+		return "dbbot first takes a backup, of which it can probably compare only the checksum."
+	case b.verifyPolicy == "never":
+		return "dbbot first takes a backup, which will be " + backups.OnlyReadText + "."
+	case last != nil && (last.IsOnlyRead() || b.verifyPolicy == "daily" || b.verifyPolicy == "weekly"):
+		return "dbbot first takes a backup, which will probably be " + backups.OnlyReadText + "."
+	}
+	return "dbbot first takes a backup."
 }
 
 // describeRecoveryGap returns a sentence to append if the plan destroys data. The application can write until it runs.

@@ -188,6 +188,7 @@ type backupRequirement struct {
 	rule           policy.Rule
 	isOnlyForLoss  bool // rule.Backup is not from the policy, so it does not replace the policy's other requirements
 	hasStore       bool
+	verifyPolicy   string                  // the setting verify; empty without a store
 	newestVerified *backup.Backup          // nil if there is none
 	storeError     error                   // why the newest backup is unknown
 	restorePoint   backups.ProviderBackups // the restore point that the provider will create

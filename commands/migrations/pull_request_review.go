@@ -45,6 +45,8 @@ func (p pullRequestReview) summarizePlan(ctx context.Context) *answer.Section {
 		return answer.Paragraph(ops.Unknown, answer.Textf("%v: not checked. %v", database, p.describeCommand()))
 	case view.Title == "":
 		return nil
+	case view.Severity <= ops.OK && view.NotChecked.Rehearsal != "":
+		return answer.Paragraph(ops.NoSeverity, answer.Textf("%v: not tried. %v", database, p.describeCommand()))
 	case view.Severity == ops.OK:
 		return answer.Paragraph(ops.OK, answer.Textf("%v: OK.", database))
 	default:
@@ -107,7 +109,7 @@ func (p pullRequestReview) describePlan(ctx context.Context, preview migrationPr
 	isPrivate := p.pull.Base.Repo.Private
 	switch {
 	case isPrivate && planErr == nil:
-		return *preview.shortAnswerView(preview.planView(), command.UnrestrictedAsker)
+		return preview.viewForComment()
 	case isPrivate, isExplainedByFiles(planErr):
 		return preview.viewWithoutPlan(ctx, planErr)
 	}
@@ -119,8 +121,27 @@ func (p pullRequestReview) describePlan(ctx context.Context, preview migrationPr
 	}
 
 	const limit = "This repository is public, so its details are only in Slack."
-	severity := preview.shortAnswerView(preview.planView(), command.UnrestrictedAsker).Severity
-	view.AddProblem(severity, answer.Textf("The plan for the database is %s. %s", severity.String(), limit))
+	plan := preview.viewForComment()
+	verdict := "The plan for the database is " + plan.Severity.String() + "."
+	if plan.Severity == ops.NoSeverity {
+		verdict = "The plan for the database has no verdict."
+	}
+
+	gaps := preview.summarizeGapsForPublic()
+	view.NotChecked = plan.NotChecked
+	view.AddProblem(plan.Severity, answer.PlainText(answer.JoinNonEmpty(" ", verdict, gaps, limit)))
+	return removeUnprovenColour(view)
+}
+
+func (m migrationPreview) viewForComment() answer.View {
+	return removeUnprovenColour(*m.shortAnswerView(m.planView(), command.UnrestrictedAsker))
+}
+
+// removeUnprovenColour keeps the heading of a comment from being green if the plan was not tried.
+func removeUnprovenColour(view answer.View) answer.View {
+	if view.Severity == ops.OK && view.NotChecked.Rehearsal != "" {
+		view.Severity = ops.NoSeverity
+	}
 	return view
 }
 

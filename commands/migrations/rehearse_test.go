@@ -29,7 +29,10 @@ func TestRehearsalAppearsInViewButNotInApprovedPlan(t *testing.T) {
 func TestMigrationPlanSaysThatRehearsalSucceeded(t *testing.T) {
 	trace := SampleRehearsal()
 	trace.Steps[1] = rehearse.Step{Statements: make([]rehearse.Statement, 2)}
-	for rows, want := range map[bool]string{true: "It succeeded in a rehearsal. No down", false: "It succeeded in a rehearsal without rows. No down"} {
+	for rows, want := range map[bool]string{
+		true:  "It succeeded in a rehearsal. No live statement was checked. No down",
+		false: "It succeeded in a rehearsal without rows. No live statement was checked. No down",
+	} {
 		trace.HasRows = rows
 		if lead := NewRehearsedFixture(t, trace).Plan(t, "migrate up orders").View.Lead.String(); !strings.Contains(lead, want) {
 			t.Errorf("lead = %s, want %q", lead, want)

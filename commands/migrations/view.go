@@ -52,6 +52,7 @@ func checkReadableSQL(steps []migrate.Step, rule policy.Rule) error {
 // planView shows the plan: data loss and risks first, then for each file what it does, who waits, and its SQL.
 func (m migrationPreview) planView() answer.View {
 	view := answer.View{Title: m.title(), Severity: m.severity(), Lead: append(answer.PlainText(m.summarizeRisks()), describeCommit(m.Set.Commit)...)}
+	view.NotChecked = m.listNotChecked()
 	view.AddSections(m.changedFilesSection())
 	view.AddSections(m.rehearsalFailureSection(), m.dataLossSection(), m.branchConflictSection(), m.riskSection())
 	view.AddSections(m.renameSection(), m.liveCode.toSection())
@@ -64,6 +65,9 @@ func (m migrationPreview) planView() answer.View {
 	bytesLeft, linesLeft := MaxShownSQLBytes, maxStatementLines
 	for i, s := range m.steps {
 		section := m.stepSection(i, s)
+		if section.Severity == ops.OK && view.NotChecked.Rehearsal != "" {
+			section.Severity = ops.NoSeverity
+		}
 		section.Lines = append(section.Lines, describeChecks(s.Step.File())...)
 		if count := len(section.Lines); count > linesLeft {
 			section.Lines = append(section.Lines[:linesLeft],
@@ -101,7 +105,7 @@ func (m migrationPreview) summarizeRisks() string {
 		sentences = append(sentences, headline)
 	}
 
-	sentences = append(sentences, m.summarizeLinterWarnings(), m.rehearsalLead())
+	sentences = append(sentences, m.summarizeLinterWarnings(), m.rehearsalLead(), m.describeGapsOfRehearsal())
 	if irreversible := m.irreversibleSteps(); len(irreversible) > 0 {
 		sentences = append(sentences, "No down migration: "+answer.JoinNames(irreversible)+".")
 	}

@@ -24,7 +24,7 @@ func TestCardWarnsOfWipedDatabaseAndKeepsItsPlan(t *testing.T) {
 		"another database":  {"migrate up orders", "reporting", nil, false},
 		"no state database": {"migrate up orders", "orders", context.DeadlineExceeded, false},
 	} {
-		m := newCardFixture(t, addGiftNote)
+		m := newTriedCardFixture(t, addGiftNote)
 		usual := m.Plan(t, test.line)
 
 		wipe := problem.Problem{Database: test.wipedDatabase, Kind: problem.DataWiped, Summary: "Gone", Since: Noon}

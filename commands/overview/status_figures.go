@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
@@ -211,6 +212,9 @@ func (d DatabaseStatus) describeBackup() string {
 		return "none verified"
 	case !health.IsLatestVerified():
 		return d.describeBackupAge() + " old, not verified"
+	case health.Latest.IsOnlyRead():
+		state := d.describeBackupAge() + " old, " + backups.OnlyReadText
+		return answer.JoinNonEmpty("; ", state, d.backups.DescribeLastTestRestore())
 	}
 	return d.describeBackupAge() + " old, verified"
 }

@@ -18,7 +18,11 @@ func JudgeRequest(r approval.Request, facts CardFacts) ops.Severity {
 	}
 
 	views := parseStoredViews(r)
-	return max(views.plan.Severity, views.shortPlan().Severity, severityOf(facts.Rehearsal))
+	verdict := max(views.plan.Severity, views.shortPlan().Severity, severityOf(facts.Rehearsal))
+	if views.plan.NotChecked.Rehearsal != "" {
+		return max(verdict, ops.Unknown)
+	}
+	return verdict
 }
 
 // ChooseButtonStyle returns the style of the button that requests or approves a change with this verdict.
@@ -26,7 +30,7 @@ func ChooseButtonStyle(verdict ops.Severity) answer.ButtonStyle {
 	switch verdict {
 	case ops.Critical:
 		return answer.Danger
-	case ops.Warning:
+	case ops.Warning, ops.Unknown:
 		return answer.Ordinary
 	}
 	return answer.Primary

@@ -97,7 +97,8 @@ func (t Tools) addSchemaDifferences(ctx context.Context, view *answer.View, data
 
 // rewindPlanView shows first what is lost, then which databases the provider returns to the earlier moment.
 func rewindPlanView(target ops.Target, past restorepoint.History, point restorepoint.Point) answer.View {
-	retention := "dbbot first takes and verifies a backup of " + answer.ShortName(target.Database) + ". If that fails, nothing changes."
+	retention := "dbbot first takes a backup of " + answer.ShortName(target.Database) +
+		". If that fails, nothing changes."
 	if past.RetainsPresentState {
 		retention = "The provider keeps the current data as a copy."
 	}
@@ -146,11 +147,12 @@ func (t Tools) backUpIfNeededAndRewindLive(ctx context.Context, request approval
 	copyName := restorepoint.RetainedCopyName(int64(request.ID), request.RequestedAt)
 	retained, failureView := providerCopySection(plan.Service, plan.Alias, copyName), answer.View{}
 	if !past.RetainsPresentState {
-		id, err := backups.TakeRequiredBackup(ctx, t.RequiredBackups, plan.Alias, request, "Nothing was restored",
+		taken, err := backups.TakeRequiredBackup(ctx, t.RequiredBackups, plan.Alias, request, "Nothing was restored",
 			progress)
 		if err != nil {
 			return answer.View{}, err
 		}
+		id := taken.ID
 		retained = answer.Section{
 			ID: "kept", Title: "Kept",
 			Summary: answer.Text{{Text: "the previous data is the backup "}, backups.LiteralBackupID(id)},

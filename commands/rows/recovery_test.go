@@ -60,7 +60,7 @@ func newSchemaFixture(t *testing.T, rule policy.Rule, required *FakeRequiredBack
 }
 
 func TestStatementThatLosesDataHasBackupOrRestorePoint(t *testing.T) {
-	const backupCard, backupResult = "dbbot first takes and verifies a backup.", "the backup orders-20261123-030000-7f3a"
+	const backupCard, backupResult = "dbbot first takes a backup.", "the backup orders-20261123-030000-7f3a"
 	for name, tt := range map[string]struct {
 		sql                  string
 		rule                 policy.Rule

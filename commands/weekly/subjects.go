@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/limits"
 	"github.com/dbbot/dbbot/commands/migrations"
@@ -35,7 +36,10 @@ func (w Week) describeBackups() subject {
 	failed := ops.Filter(w.Failed, takesOrVerifiesBackup)
 	figure := "none"
 	if len(taken) > 0 {
-		figure = fmt.Sprintf("%d of %d verified", len(ops.Filter(taken, backup.Backup.IsVerified)), len(taken))
+		figure = fmt.Sprintf("%d of %d verified", len(ops.Filter(taken, backup.Backup.IsTestRestored)), len(taken))
+	}
+	if read := ops.Filter(taken, backup.Backup.IsOnlyRead); len(read) > 0 {
+		figure += fmt.Sprintf(" (%d %s)", len(read), backups.OnlyReadText)
 	}
 	return newSubject("Backups", answer.JoinNonEmpty(", ", figure, answer.CountIfAny(len(failed), "failed")))
 }

@@ -57,7 +57,7 @@ func (r RetentionRules) DecideRetention(backups []Backup, now time.Time, zone *t
 	pause := r.reasonToPauseDeletion(backups, notFailed, now)
 	decisions := make([]RetentionDecision, len(backups))
 	for i, b := range backups {
-		asNewest := reasonToKeepAsNewest(i, newestPassed, newestVerified)
+		asNewest := reasonToKeepAsNewest(b, i, newestPassed, newestVerified)
 		byRules := cmp.Or(verifiedReasons[b.ID], notFailedReasons[b.ID])
 		reason := cmp.Or(retentionExemptionReason(b, now), asNewest, byRules, clockReasons[b.ID], pause, r.reasonToKeepAsRecent(b, now))
 		switch {
@@ -107,10 +107,12 @@ func (b Backup) ActiveLeases(now time.Time) []Lease {
 
 // reasonToKeepAsNewest returns why the backup at index stays if it is the newest verified backup, or at least as new as the newest one
 // that passed a check. An index of -1 means that there is none.
-func reasonToKeepAsNewest(index, newestPassed, newestVerified int) string {
+func reasonToKeepAsNewest(b Backup, index, newestPassed, newestVerified int) string {
 	switch {
 	case newestPassed < 0:
 		return "no backup is verified yet"
+	case index == newestVerified && b.IsOnlyRead():
+		return "the latest backup that was read"
 	case index == newestVerified:
 		return "the latest verified backup"
 	case index == newestPassed:

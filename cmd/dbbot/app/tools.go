@@ -1,6 +1,8 @@
 package app
 
 import (
+	"cmp"
+
 	"github.com/dbbot/dbbot/bot/slack"
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/services"
@@ -170,6 +172,7 @@ func newDatabases(cfg config.Config) map[string]command.Database {
 
 			WritesCommitStatuses: d.WritesCommitStatuses(),
 			ReleaseGates:         listReleaseGates(cfg, d),
+			NoRehearsalReason:    cmp.Or(d.Migrations, &config.Migrations{}).NoRehearsalReason,
 		}
 	}
 	return all

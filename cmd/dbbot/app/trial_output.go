@@ -35,13 +35,15 @@ func formatPlan(view answer.View, showsDetails bool) string {
 	}
 
 	ending := "Plan: " + ops.Printable(short.Title, terminal.MaxLineLength) + "\n" +
-		terminal.FormatVerdict(view.Verdict(), explainPlanVerdict(view.Verdict(), short.Harm), steps...)
+		terminal.FormatVerdict(view.Verdict(), explainPlanVerdict(view.Verdict(), short), steps...)
 	return answer.JoinNonEmpty("\n\n", beginning.FormatText(), findings.FormatText(), ending)
 }
 
-// explainPlanVerdict takes nil if the plan has no sentence about its harm.
-func explainPlanVerdict(verdict ops.Severity, harm *answer.Section) string {
-	switch {
+// explainPlanVerdict returns the sentences that follow the verdict.
+func explainPlanVerdict(verdict ops.Severity, plan answer.View) string {
+	switch harm := plan.Harm; {
+	case verdict == ops.NoSeverity && plan.NotChecked.Rehearsal != "":
+		return "none. The files were not tried, and no live statement was checked. " + plan.NotChecked.Rehearsal
 	case verdict == ops.OK:
 		return "dbbot found no harm in what it could check."
 	case verdict == ops.Unknown:

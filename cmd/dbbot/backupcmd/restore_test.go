@@ -101,7 +101,7 @@ func TestBackupVerifyAndRestoreWorkWithoutConfiguration(t *testing.T) {
 	d.expectContains(out, "was taken: 1 table", "was read completely and is intact (level read)")
 
 	out, _ = d.expectExit(0, "backup", "list", "--store", d.store)
-	d.expectContains(out, "orders-20", "verified by reading it", "encrypted")
+	d.expectContains(out, "orders-20", "read, not restored", "encrypted")
 	out, _ = d.expectExit(0, "backup", "show", "--store", d.store)
 	d.expectContains(out, "public.shipment", "500", "age -d -i key.txt", d.recipient, "a test")
 	out, _ = d.expectExit(0, "backup", "show", "--store", d.store, "--json")

@@ -126,7 +126,8 @@ type Migrations struct {
 	RehearsalURL ops.Secret   `yaml:"rehearsal_url"` // the server for that; never production
 	Git          *Git         `yaml:"git"`           // the repository with dir; default: a folder on this machine
 
-	AvoidsLiveServer bool `yaml:"-"` // for a trial, which rehearses only on a temporary server
+	AvoidsLiveServer  bool   `yaml:"-"` // for a trial, which rehearses only on a temporary server
+	NoRehearsalReason string `yaml:"-"` // a sentence if this process has turned rehearsals off
 }
 
 // Rehearsal is the value of the setting rehearse.

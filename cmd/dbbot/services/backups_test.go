@@ -111,7 +111,8 @@ func testEncryptedBackupNeedsKey(t *testing.T, shop programtest.Shop) {
 // A changed byte is found and recorded. The newest good backup is then the one before.
 func testDamagedBackupFailsVerification(t *testing.T, shop programtest.Shop) {
 	b := newShopBackups(t, shop, nil)
-	id, err := b.TakeBackupBeforeMigration(t.Context(), "shop", approval.Request{ID: 7, RequestedAt: time.Now()}, ignoreProgress)
+	request := approval.Request{ID: 7, RequestedAt: time.Now()}
+	first, err := b.TakeBackupBeforeMigration(t.Context(), "shop", request, ignoreProgress)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -133,7 +134,7 @@ func testDamagedBackupFailsVerification(t *testing.T, shop programtest.Shop) {
 	if err != nil || len(store.Backups) != 2 || !store.Backups[0].FailedVerification() || !store.Backups[1].PassedVerification() || store.Backups[1].By != backup.ByMigration || store.Backups[1].Why != "before #7" {
 		t.Errorf("store = %+v, %v, want a failed backup, and a good one before #7", store, err)
 	}
-	if newest, _, err := b.NewestVerified(t.Context(), "shop"); err != nil || newest == nil || newest.ID != id {
+	if newest, _, err := b.NewestVerified(t.Context(), "shop"); err != nil || newest == nil || newest.ID != first.ID {
 		t.Errorf("NewestVerified = %+v, %v, want the first backup", newest, err)
 	}
 }

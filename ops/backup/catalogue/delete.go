@@ -75,7 +75,7 @@ func (c *Catalogue) checkDeletable(ctx context.Context, folder backupFolder, own
 
 	isNewest, err := c.isNewestVerified(ctx, folder, verified)
 	if isNewest {
-		return refuse("it is the latest verified backup of " + folder.id.Database())
+		return refuse("it is the latest good backup of " + folder.id.Database())
 	}
 	return err
 }

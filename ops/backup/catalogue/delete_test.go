@@ -26,8 +26,8 @@ func TestDeleteRefusesKeptLeasedAndNewestVerifiedBackups(t *testing.T) {
 			t.Errorf("Delete(%s) = %v, want the refusal %q", id, err, why)
 		}
 	}
-	expectRefusal(newest, "it is the latest verified backup of orders")
-	expectRefusal(other, "it is the latest verified backup of users")
+	expectRefusal(newest, "it is the latest good backup of orders")
+	expectRefusal(other, "it is the latest good backup of users")
 	if after := listFileNames(t, s); !slices.Equal(before, after) {
 		t.Errorf("files after the refusals = %q, want %q", after, before)
 	}

@@ -87,16 +87,18 @@ func (s *Service) NewestVerified(ctx context.Context, database string) (newest *
 }
 
 // TakeBackupBeforeMigration takes a backup before a migration, and verifies it as configured.
-func (s *Service) TakeBackupBeforeMigration(ctx context.Context, database string, r approval.Request, progress ops.Progress) (backup.ID, error) {
+func (s *Service) TakeBackupBeforeMigration(
+	ctx context.Context, database string, r approval.Request, progress ops.Progress,
+) (backup.Backup, error) {
 	origin := OriginOf(r)
 	origin.By = backup.ByMigration
 	origin.Why = "before " + r.ID.String()
 
 	taken, err := s.TakeAndVerify(ctx, database, origin, progress)
 	if err != nil {
-		return "", err
+		return backup.Backup{}, err
 	}
-	return taken.ID, nil
+	return taken, nil
 }
 
 // cleanupTimeout applies to each database.

@@ -1,0 +1,124 @@
+package migrations
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/review/access"
+	"github.com/dbbot/dbbot/ops/review/rehearse"
+)
+
+const (
+	rehearsalIsOffText  = "The setting rehearse is off in dbbot.yml."
+	noLiveStatementText = "No live statement was checked."
+	hiddenStatementText = "The statements of other roles were not checked, because the role of url lacks pg_monitor."
+)
+
+// listNotChecked returns the evidence that the plan lacks. A failed rehearsal is evidence.
+func (m migrationPreview) listNotChecked() (missing answer.NotChecked) {
+	if !m.HasPassedRehearsal() && m.Rehearsal.Failure == nil {
+		missing.Rehearsal = cmp.Or(m.explainIncompleteRehearsal(), m.explainSkippedRehearsal())
+	}
+
+	switch report := m.Rehearsal.Comparison; {
+	case report == nil:
+		missing.LiveStatements = "That needs a complete rehearsal."
+	case m.describeLiveStatementGap() != "":
+		missing.LiveStatements = describeUncheckedStatements(report.Statements)
+	}
+	return missing
+}
+
+// describeLiveStatementGap returns a sentence for the first screen, or "" if dbbot has checked the live statements.
+func (m migrationPreview) describeLiveStatementGap() string {
+	switch report := m.Rehearsal.Comparison; {
+	case report == nil, report.Statements.Checked == 0:
+		return noLiveStatementText
+	case report.Statements.HiddenCount > 0:
+		return hiddenStatementText
+	}
+	return ""
+}
+
+// notTriedSection says what dbbot has not tried, and why. It is nil if there is nothing. It has no severity if nobody
+// expected a rehearsal, so that scripts keep their exit code.
+func (m migrationPreview) notTriedSection() *answer.Section {
+	section := &answer.Section{ID: "not_tried", Title: "Not tried", Severity: ops.Unknown}
+	reason := m.explainIncompleteRehearsal()
+	if reason == "" {
+		section.Severity = ops.NoSeverity
+		reason = m.explainSkippedRehearsal()
+	}
+	if reason == "" {
+		return nil
+	}
+
+	section.Summary = answer.PlainText(answer.JoinNonEmpty(" ", reason, m.describeLiveStatementGap()))
+	return section
+}
+
+func (m migrationPreview) explainSkippedRehearsal() string {
+	return cmp.Or(m.Unchecked.NoRehearsalReason, m.Rehearsal.SkipReason)
+}
+
+// explainIncompleteRehearsal says what the rehearsal has not tried although the migrations affect it, or returns "".
+func (m migrationPreview) explainIncompleteRehearsal() string {
+	trace := m.Rehearsal
+	reason := cmp.Or(m.Unchecked.DistrustReason, trace.StopReason, trace.UncomparedReason)
+	changesPolicies := slices.ContainsFunc(m.Findings, withEffect(access.ChangedPolicy))
+	skipped := slices.IndexFunc(trace.Steps, func(s rehearse.Step) bool { return s.RefusalReason != "" })
+	switch {
+	case trace.RefusalReason != "":
+		return trace.RefusalReason
+	case reason == "" && skipped >= 0 && skipped < len(m.steps):
+		name := answer.ShortName(m.steps[skipped].Step.Migration.Name)
+		return name + " was not rehearsed. " + trace.Steps[skipped].RefusalReason
+	case trace.Comparison == nil:
+		return reason
+	case changesPolicies && len(trace.Comparison.UntriedRoles) > 0:
+		return "dbbot could not try the policies as " + formatRoles(trace.Comparison.UntriedRoles) + "."
+	case len(trace.Comparison.MissingObjects) > 0:
+		return describeMissingObjects(trace.Comparison.MissingObjects)
+	case len(trace.Comparison.UntriedCode) > 0 && !m.hasFailedInUse(*trace.Comparison):
+		return "dbbot could not try " + answer.JoinNames(trace.Comparison.UntriedCode) +
+			". The code is too slow, writes too much, or cannot be read."
+	}
+	return reason
+}
+
+func describeMissingObjects(objects []string) string {
+	missing := objects[0]
+	if len(objects) > 1 {
+		missing += " and " + ops.FormatCount(len(objects)-1, "other object")
+	}
+	return "The copy lacks " + missing + ", so dbbot could not try all code that this change affects."
+}
+
+// describeGapsOfRehearsal returns the sentences about what a successful rehearsal has not shown. It omits what
+// notTriedSection says.
+func (m migrationPreview) describeGapsOfRehearsal() (gaps string) {
+	if !m.HasPassedRehearsal() || m.WillFail() {
+		return ""
+	}
+
+	if locale := m.Rehearsal.MissingLocale; locale != "" {
+		gaps = "It was not tried with the locale " + ops.PrintableName(locale) + "."
+	}
+	if m.notTriedSection() == nil {
+		gaps = answer.JoinNonEmpty(" ", gaps, m.describeLiveStatementGap())
+	}
+	return gaps
+}
+
+// summarizeGapsForPublic says what was not checked. It omits the reasons, which can name objects and servers.
+func (m migrationPreview) summarizeGapsForPublic() string {
+	switch missing := m.listNotChecked(); {
+	case missing.Rehearsal != "":
+		return "The files were not tried, and no live statement was checked."
+	case missing.LiveStatements != "" && m.HasPassedRehearsal():
+		return "Live statements were not checked."
+	}
+	return ""
+}
