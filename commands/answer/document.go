@@ -22,7 +22,7 @@ type Document struct {
 	Charts   []DocumentChart   `json:"charts,omitempty"`
 	Notes    []string          `json:"notes,omitempty"`
 
-	NotChecked NotChecked `json:"not_checked,omitzero"` // only in a plan
+	NotChecked MissingEvidence `json:"not_checked,omitzero"` // only in a plan
 }
 
 // DocumentSection is a Section. Checks that are unknown for the same reason share one section: ID is that of the first

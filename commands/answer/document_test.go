@@ -17,7 +17,7 @@ func listJSONKeys(path string, typ reflect.Type) (keys []string) {
 	switch {
 	case typ.Kind() == reflect.Slice:
 		return listJSONKeys(path+"[]", typ.Elem())
-	case !strings.HasPrefix(typ.Name(), "Document") && typ != reflect.TypeFor[NotChecked]():
+	case !strings.HasPrefix(typ.Name(), "Document") && typ != reflect.TypeFor[MissingEvidence]():
 		return []string{path + " " + typ.String()}
 	}
 

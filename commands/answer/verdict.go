@@ -7,8 +7,8 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-// NotChecked has a reason for each kind of evidence that a plan lacks. Scripts rely on its keys.
-type NotChecked struct {
+// MissingEvidence has a reason for each kind of evidence that a plan lacks. Scripts rely on its keys.
+type MissingEvidence struct {
 	Rehearsal      string `json:"rehearsal,omitempty"`
 	LiveStatements string `json:"live_statements,omitempty"`
 }

@@ -37,7 +37,7 @@ type View struct {
 	// Harm is, in the short form of a plan, the paragraph that its card has beside the buttons. It may be nil.
 	Harm *Section `json:",omitempty"`
 	// NotChecked is, in a plan and in its short form, the evidence that the verdict lacks.
-	NotChecked NotChecked `json:",omitzero"`
+	NotChecked MissingEvidence `json:",omitzero"`
 	// NotificationTitle replaces the title and the severity in a notification.
 	NotificationTitle string `json:",omitempty"`
 	// Notification is the sentence that follows the title in a notification. The default is the view's first line.

@@ -16,8 +16,8 @@ const (
 	hiddenStatementText = "The statements of other roles were not checked, because the role of url lacks pg_monitor."
 )
 
-// listNotChecked returns the evidence that the plan lacks. A failed rehearsal is evidence.
-func (m migrationPreview) listNotChecked() (missing answer.NotChecked) {
+// listMissingEvidence returns the evidence that the plan lacks. A failed rehearsal is evidence.
+func (m migrationPreview) listMissingEvidence() (missing answer.MissingEvidence) {
 	if !m.HasPassedRehearsal() && m.Rehearsal.Failure == nil {
 		missing.Rehearsal = cmp.Or(m.explainIncompleteRehearsal(), m.explainSkippedRehearsal())
 	}
@@ -114,7 +114,7 @@ func (m migrationPreview) describeGapsOfRehearsal() (gaps string) {
 
 // summarizeGapsForPublic says what was not checked. It omits the reasons, which can name objects and servers.
 func (m migrationPreview) summarizeGapsForPublic() string {
-	switch missing := m.listNotChecked(); {
+	switch missing := m.listMissingEvidence(); {
 	case missing.Rehearsal != "":
 		return "The files were not tried, and no live statement was checked."
 	case missing.LiveStatements != "" && m.HasPassedRehearsal():

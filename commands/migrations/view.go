@@ -52,7 +52,7 @@ func checkReadableSQL(steps []migrate.Step, rule policy.Rule) error {
 // planView shows the plan: data loss and risks first, then for each file what it does, who waits, and its SQL.
 func (m migrationPreview) planView() answer.View {
 	view := answer.View{Title: m.title(), Severity: m.severity(), Lead: append(answer.PlainText(m.summarizeRisks()), describeCommit(m.Set.Commit)...)}
-	view.NotChecked = m.listNotChecked()
+	view.NotChecked = m.listMissingEvidence()
 	view.AddSections(m.changedFilesSection())
 	view.AddSections(m.rehearsalFailureSection(), m.dataLossSection(), m.branchConflictSection(), m.riskSection())
 	view.AddSections(m.renameSection(), m.liveCode.toSection())
