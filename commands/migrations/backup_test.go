@@ -85,7 +85,9 @@ func TestMigrationPlanDescribesNewestBackup(t *testing.T) {
 		{"no store", policy.Rule{}, nil, "Backup: warning, none: no backup store is configured"},
 		{"unseen", policy.Rule{}, &FakeRequiredBackups{ReadErr: &ops.Error{Message: "It hangs."}}, "Backup: unknown, the backup store could not be read: It hangs."},
 		{
-			"first", policy.Rule{Backup: policy.BeforeMigration}, &FakeRequiredBackups{},
+			"first",
+			policy.Rule{Backup: policy.BeforeMigration},
+			&FakeRequiredBackups{},
 			"Backup: there is no verified backup\n  dbbot first takes a backup. If that fails, nothing is run.\n  " +
 				oneWay + "the one that dbbot takes first.",
 		},
