@@ -40,8 +40,10 @@ func TestBackupKeepReleaseAndDeleteCallStoreAndReturnItsErrors(t *testing.T) {
 
 func TestInvalidBackupKeepReleaseAndDeleteAreRefused(t *testing.T) {
 	for line, want := range map[string]string{
-		"backup keep orders-20261114":  "refused: orders-20261114-030000-7f3a is kept already. /db backup release orders-20261114-030000-7f3a applies the retention rules again.",
-		"backup release latest orders": "refused: orders-20261123-030000-7f3a is not kept by anyone. The retention rules already apply. /db backup schedule shows what they will delete.",
+		"backup keep orders-20261114": "refused: orders-20261114-030000-7f3a is kept already. " +
+			"/db backup release orders-20261114-030000-7f3a applies the retention rules again.",
+		"backup release latest orders": "refused: orders-20261123-030000-7f3a is not kept by anyone. " +
+			"The retention rules already apply. /db backup schedule shows what they will delete.",
 		"backup delete latest orders": "refused: orders-20261123-030000-7f3a is the latest good backup of orders, " +
 			"so dbbot does not delete it. Take a newer backup first: /db backup now orders.",
 		"backup delete orders-20261114":  "refused: orders-20261114-030000-7f3a is kept, so dbbot does not delete it. First release it: /db backup release orders-20261114-030000-7f3a",
