@@ -11,12 +11,12 @@ import (
 	"github.com/dbbot/dbbot/ops/problem"
 )
 
-// observeOtherFindings returns an observation for each topic that no other rule covers. shown are the findings of the
-// status, and others are the observations of the other rules.
+// observeOtherFindings returns an observation for each topic that no other rule covers. findings include those that
+// the status omits, and others are the observations of the other rules.
 func (t Tools) observeOtherFindings(
-	s postgres.Status, shown []ops.Finding, others []problem.Problem,
+	s postgres.Status, findings []ops.Finding, others []problem.Problem,
 ) (observations []problem.Problem) {
-	for _, f := range slices.Concat(shown, checks.ListOmittedFindings(s)) {
+	for _, f := range findings {
 		_, hasOwnRule := findKindOfFinding(f)
 		if hasOwnRule || f.Severity == ops.Unknown || isReportedElsewhere(f, others) {
 			continue

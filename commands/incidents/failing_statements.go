@@ -1,8 +1,6 @@
 package incidents
 
 import (
-	"slices"
-
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/checks"
@@ -10,11 +8,12 @@ import (
 )
 
 // observeFailingStatements raises one alarm for all critical findings that stop customers. It has the fix of the first.
-func (t Tools) observeFailingStatements(s postgres.Status, findings []ops.Finding) problem.Problem {
+// findings have no rule of their own. all says which topics could not be read.
+func (t Tools) observeFailingStatements(s postgres.Status, findings, all []ops.Finding) problem.Problem {
 	stopping := ops.Filter(findings, func(f ops.Finding) bool { return f.Severity == ops.Critical && f.StopsCustomers })
 	if len(stopping) == 0 {
 		observation := observeTraffic(s, problem.StatementsFailing, checks.FailingStatementsTopic)
-		for _, f := range slices.Concat(checks.StatusFindings(s, s.Thresholds), checks.ListOmittedFindings(s)) {
+		for _, f := range all {
 			if f.Severity == ops.Unknown {
 				observation.UnreadTopics = append(observation.UnreadTopics, f.ID)
 			}

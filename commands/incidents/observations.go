@@ -35,7 +35,8 @@ func (t Tools) ObserveStatus(s postgres.Status) []problem.Problem {
 
 	observations := []problem.Problem{{Database: s.Target.Database, Kind: problem.Unreachable}}
 	var withoutOwnRule []ops.Finding
-	for _, f := range checks.StatusFindings(s, s.Thresholds) {
+	shown, omitted := checks.StatusFindings(s, s.Thresholds), checks.ListOmittedFindings(s)
+	for _, f := range shown {
 		condition, hasOwnRule := findKindOfFinding(f)
 		switch {
 		case !hasOwnRule:
@@ -55,8 +56,9 @@ func (t Tools) ObserveStatus(s postgres.Status) []problem.Problem {
 		}
 	}
 
-	observations = append(observations, t.observeFailingStatements(s, withoutOwnRule), t.observeRollbacks(s))
-	observations = append(observations, t.observeOtherFindings(s, withoutOwnRule, observations)...)
+	all := slices.Concat(shown, omitted)
+	observations = append(observations, t.observeFailingStatements(s, withoutOwnRule, all), t.observeRollbacks(s))
+	observations = append(observations, t.observeOtherFindings(s, all, observations)...)
 	markSessionSource(observations, seesSessions)
 
 	history, hasHistory := s.MigrationHistory.Value.(migrate.History)
