@@ -13,6 +13,14 @@ type MissingEvidence struct {
 	LiveStatements string `json:"live_statements,omitempty"`
 }
 
+// WithdrawOK returns no severity instead of OK if the plan was not tried. A problem keeps its severity.
+func (m MissingEvidence) WithdrawOK(severity ops.Severity) ops.Severity {
+	if severity == ops.OK && m.Rehearsal != "" {
+		return ops.NoSeverity
+	}
+	return severity
+}
+
 // Verdict is the one severity of an answer, for the colour of both titles, JSON and the exit code. It is never better
 // than a section of the first answer, or than a problem in the title of the details. Only the first answer can make it
 // green. A title without a severity judges nothing, whatever it lists. A plan that was not tried has no verdict,
@@ -26,12 +34,7 @@ func (v View) Verdict() ops.Severity {
 	case v.isDetails || v.Severity == ops.NoSeverity:
 		return v.Severity
 	}
-
-	verdict := max(v.Severity, v.worstSection().Severity)
-	if verdict == ops.OK && v.NotChecked.Rehearsal != "" {
-		return ops.NoSeverity
-	}
-	return verdict
+	return v.NotChecked.WithdrawOK(max(v.Severity, v.worstSection().Severity))
 }
 
 // worstSection returns the first of the sections with the worst severity, or an empty one.

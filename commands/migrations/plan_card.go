@@ -91,9 +91,7 @@ func splitFurtherSections(details answer.View) (problems, evidence []*answer.Sec
 		case s.Severity == ops.NoSeverity && !slices.Contains(neutralEvidenceSections, s.ID):
 		case s.Severity <= ops.OK:
 			paragraph := requests.AsParagraph(*s)
-			if details.NotChecked.Rehearsal != "" { // its colour would be that of the card
-				paragraph.Severity = ops.NoSeverity
-			}
+			paragraph.Severity = details.NotChecked.WithdrawOK(s.Severity) // its colour would be that of the card
 			evidence = append(evidence, paragraph)
 		default:
 			problems = append(problems, requests.AsParagraph(*s))

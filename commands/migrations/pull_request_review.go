@@ -139,9 +139,7 @@ func (m migrationPreview) viewForComment() answer.View {
 
 // removeUnprovenColour keeps the heading of a comment from being green if the plan was not tried.
 func removeUnprovenColour(view answer.View) answer.View {
-	if view.Severity == ops.OK && view.NotChecked.Rehearsal != "" {
-		view.Severity = ops.NoSeverity
-	}
+	view.Severity = view.NotChecked.WithdrawOK(view.Severity)
 	return view
 }
 

@@ -65,9 +65,7 @@ func (m migrationPreview) planView() answer.View {
 	bytesLeft, linesLeft := MaxShownSQLBytes, maxStatementLines
 	for i, s := range m.steps {
 		section := m.stepSection(i, s)
-		if section.Severity == ops.OK && view.NotChecked.Rehearsal != "" {
-			section.Severity = ops.NoSeverity
-		}
+		section.Severity = view.NotChecked.WithdrawOK(section.Severity)
 		section.Lines = append(section.Lines, describeChecks(s.Step.File())...)
 		if count := len(section.Lines); count > linesLeft {
 			section.Lines = append(section.Lines[:linesLeft],
