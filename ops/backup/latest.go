@@ -107,15 +107,14 @@ func (e EarlierLoss) IsAmbiguous() bool {
 func FindLastTimeWithRows(backups []Backup, goodAt time.Time, emptied []string) time.Time {
 	var previous Backup
 	for _, b := range slices.Backward(backups) {
-		if b.Started.After(goodAt) {
-			isComplete := previous.ID != "" && b.hasRowsIn(emptied) && len(b.ListLossesSince(previous)) == 0
-			if !isComplete && !b.IsKeptForLoss() {
-				break
-			}
+		switch {
+		case !b.Started.After(goodAt):
+		case b.IsKeptForLoss():
+			return b.Started
+		case previous.ID != "" && b.hasRowsIn(emptied) && len(b.ListLossesSince(previous)) == 0:
 			goodAt = b.Started
-			if b.IsKeptForLoss() {
-				break
-			}
+		default:
+			return goodAt
 		}
 		previous = b
 	}

@@ -312,8 +312,7 @@ func ChooseVerifyMethod(verifySetting string, backups []Backup, canDecrypt bool,
 		return VerifyByReading
 	}
 	for _, b := range backups {
-		wasRestored := b.PassedVerification() && b.LastVerification.Method == VerifyByRestoring
-		if wasRestored && now.Sub(b.LastVerification.At) < interval {
+		if b.IsTestRestored() && now.Sub(b.LastVerification.At) < interval {
 			return VerifyByReading
 		}
 	}
