@@ -105,17 +105,18 @@ func (b *Bot) MentionRequesters(ctx context.Context, target ops.Target, authorEm
 	return answer.Mentions(allowed)
 }
 
-// ExplainRequestButton says what follows if somebody requests the migrations of an offer.
-func (b *Bot) ExplainRequestButton(target ops.Target) answer.Text {
+// ExplainRequestButton says what follows if somebody requests the migrations of an offer. One result is nil: the
+// warning matters to everybody, and the small print only to approvers.
+func (b *Bot) ExplainRequestButton(target ops.Target) (warning, smallPrint answer.Text) {
 	required := b.Policy.Rule(command.MigrateUpInfo.Risk, target).Approve
 	switch {
 	case required == nil:
-		return answer.PlainText("It needs no approval, and runs as soon as you request it.")
+		return answer.PlainText("It needs no approval, and runs as soon as you request it."), nil
 	case required.Alone:
 		return answer.Textf("It needs approval from %s. If you are one of them, it can run as soon as you request it.",
-			policy.JoinWithOr(required.By))
+			policy.JoinWithOr(required.By)), nil
 	}
-	return answer.Textf("If you request it, you cannot approve it. Somebody else from %s must.", policy.JoinWithOr(required.By))
+	return nil, answer.PlainText("If you request it, you cannot approve it.")
 }
 
 // offerAgainButtons lets people request merged migrations after somebody has ended their only card.

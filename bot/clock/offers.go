@@ -206,13 +206,15 @@ func findNewestID(newestFirst []approval.Request) approval.RequestID {
 
 func (a announcementOfMerges) buildOfferView(draft approval.Request) answer.View {
 	m := a.merged
-	view := requests.OfferView(draft, a.Bot.ExplainRequestButton(m.Target))
+	warning, smallPrint := a.Bot.ExplainRequestButton(m.Target)
+	view := requests.OfferView(draft, warning)
 	if len(view.Notes) > 0 { // the first one ends with the commit's id
 		view.Notes[0] = answer.Textf("%v %s by %s", view.Notes[0], answer.InCurlyQuotes(m.Commit.Subject), m.Commit.Author)
 	}
+	view.Notes = append(view.Notes, answer.NonEmptyTexts(smallPrint)...)
 	for _, app := range a.listWaitingApps(m.Target) {
 		if !m.HasOnlyDeferred() {
-			view.Lead = answer.Textf("%v Releases of %s that need it wait until it has run.", view.Lead, answer.ShortName(app.Name))
+			view.Lead = answer.Textf("%v The release of %s waits.", view.Lead, answer.ShortName(app.Name))
 		}
 	}
 	return view

@@ -34,8 +34,6 @@ type View struct {
 	Forecast string `json:",omitempty"`
 	// PastTitle is, in the short form of a plan, the title for its success. It may be empty.
 	PastTitle string `json:",omitempty"`
-	// Harm is, in the short form of a plan, the paragraph that its card has beside the buttons. It may be nil.
-	Harm *Section `json:",omitempty"`
 	// NotChecked is, in a plan and in its short form, the evidence that the verdict lacks.
 	NotChecked MissingEvidence `json:",omitzero"`
 	// NotificationTitle replaces the title and the severity in a notification.
@@ -108,6 +106,8 @@ type Section struct {
 	// for the same kind of thing, such as a database, share it. Views that older versions stored have no ids.
 	ID        string   `json:",omitempty"`
 	MergedIDs []string `json:",omitempty"` // of the sections that were merged into this one
+	// Subject identifies the harm in a paragraph of a plan, so that a later rehearsal can replace it. It may be empty.
+	Subject string `json:",omitempty"`
 
 	Title      string
 	Severity   ops.Severity `json:"Verdict"`

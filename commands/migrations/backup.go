@@ -171,7 +171,7 @@ func (m migrationPreview) requirementSections() []*answer.Section {
 		irreversible = nil // the restore point undoes them
 	}
 	sections := []*answer.Section{restorePoint, m.backup.section(irreversible)}
-	if usual := m.backup.rule.Approve; m.isSevere() && usual.ForSeverity(true) != usual {
+	if usual := m.backup.rule.Approve; m.Harms.NeedsMoreApprovals() && usual.ForSeverity(true) != usual {
 		finder := "the linter"
 		if m.countFindings(lint.Severe) == 0 {
 			finder = "the rehearsal"

@@ -224,7 +224,7 @@ func TestCardOfLossSaysThatValuesAfterItsBackupAreLost(t *testing.T) {
 		s.WithPolicy(policy.Rule{Backup: policy.BeforeMigration}, &FakeRequiredBackups{})
 
 		card := s.Plan(t, line).View.FirstAnswer().FormatText()
-		if strings.Contains(card, "values written after that backup are lost") != want {
+		if strings.Contains(card, "backup. Values written later are lost") != want {
 			t.Errorf("%s: got\n%s\nwant the lost values: %t", line, card, want)
 		}
 	}

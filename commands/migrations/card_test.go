@@ -209,8 +209,7 @@ func TestCardSaysSameWarningAboutSeveralObjectsOnce(t *testing.T) {
 		function("a()") + function("b()"): "These functions run with their owner's rights, but set no search_path: a, b.",
 	} {
 		card := requests.CardView(planRequest(t, newCardFixture(t, sql), "migrate up orders"), requests.CardFacts{}).FormatText()
-		aboveSQL, _, _ := strings.Cut(card, "CREATE FUNCTION")
-		if !strings.Contains(aboveSQL, want) || strings.Count(aboveSQL, "search_path") != 1 {
+		if !strings.Contains(card, want) || strings.Count(card, "search_path") != 1 {
 			t.Errorf("got\n%s\nwant only %q", card, want)
 		}
 	}
@@ -235,9 +234,8 @@ func TestCardSaysOnceThatEmptyTablesAreDropped(t *testing.T) {
 	}
 
 	card := requests.CardView(planRequest(t, s, "migrate up orders"), requests.CardFacts{}).FormatText()
-	aboveSQL, _, _ := strings.Cut(card, "DROP TABLE") // the card's end names the harm again
 	want := "These empty tables are dropped: drafts, notes."
-	if !strings.Contains(aboveSQL, want) || strings.Count(aboveSQL, "still uses") != 1 {
+	if !strings.Contains(card, want) || strings.Count(card, "still uses") != 1 {
 		t.Errorf("got\n%s\nwant only %q", card, want)
 	}
 }

@@ -36,6 +36,6 @@ func (t Tools) hasReleaseChanged(ctx context.Context, target ops.Target, seen Se
 		return false
 	}
 
-	isLive := len(listAppsThatLackMigrations(t.readLiveApps(ctx, target), seen.Names)) == 0
+	isLive := len(t.readLiveApps(ctx, target).ListAppsOlderThan(seen.Names...)) == 0
 	return isLive != seen.ReleaseIsLive
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/review/harm"
 	"github.com/dbbot/dbbot/ops/review/lint"
 	"github.com/dbbot/dbbot/ops/review/lint/locking"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
@@ -18,7 +19,7 @@ import (
 func isAllowed(f lint.Finding) bool { return f.AllowReason != "" }
 
 func warnsOfLock(f lint.Finding) bool {
-	return (hasDuration(f) || f.Rule == "lock-held") && f.Level != lint.Note && !isAllowed(f)
+	return (hasDuration(f) || f.Rule == lint.LockHeldRule) && f.Level != lint.Note && !isAllowed(f)
 }
 
 // hasDuration reports whether the harm of a finding depends on how long its statement takes.
@@ -54,42 +55,30 @@ type blockedTable struct {
 	lint.BlockedTime
 }
 
-// blockingTransaction is a group of statements that commit together.
-type blockingTransaction struct {
-	warnings []lint.Finding // about its locks
-	tables   []blockedTable
-}
-
-func (m migrationPreview) listBlockingTransactions() (transactions []blockingTransaction) {
-	for step, s := range m.steps {
-		for first := s.Step.AppliedStatements; first < len(s.Script.Statements); first = s.Script.AtomicGroupEnd(first) {
-			end := s.Script.AtomicGroupEnd(first)
-			warnings := ops.Filter(m.StepFindings(step), func(f lint.Finding) bool {
-				return f.Statement >= first && f.Statement < end && warnsOfLock(f)
-			})
-			transactions = append(transactions, blockingTransaction{warnings, m.listBlockedTables(step, first, end)})
-		}
-	}
-	return transactions
-}
-
 // blockedTablesParagraph names the tables that a transaction with a warning about locks blocks. A card with other
 // warnings also has the tables that stay blocked during a backfill.
 func (m migrationPreview) blockedTablesParagraph() *answer.Section {
 	var lines []answer.Text
-	severity := ops.NoSeverity
-	for _, transaction := range m.listBlockingTransactions() {
-		tables := transaction.tables
-		if len(transaction.warnings) == 0 {
-			tables = ops.Filter(tables, func(t blockedTable) bool {
-				return t.UntimedStatement != "" && m.severity() >= ops.Warning
+	isHarmful := m.severity() >= ops.Warning
+	for step, s := range m.steps {
+		harms := m.Harms.OfFile(s.Step.Migration.Name)
+		for first := s.Step.AppliedStatements; first < len(s.Script.Statements); first = s.Script.AtomicGroupEnd(first) {
+			end := s.Script.AtomicGroupEnd(first)
+			warnings := ops.Filter(harms, func(h harm.Harm) bool {
+				return h.Finding.Statement >= first && h.Finding.Statement < end && warnsOfLock(h.Finding)
 			})
-		}
+			tables := ops.Filter(m.listBlockedTables(step, first, end), func(t blockedTable) bool {
+				return len(warnings) > 0 || t.UntimedStatement != "" && isHarmful
+			})
 
-		for _, f := range ops.Filter(transaction.warnings, func(f lint.Finding) bool { return f.Rule == "lock-held" }) {
-			severity = max(severity, severityOfFinding(f))
+			isOnlyLock := len(m.steps) == 1 && len(s.Script.Statements) == 1 && len(tables) == 1
+			if isOnlyLock && len(warnings) == 1 && warnings[0].Kind == harm.Blocks {
+				name := answer.LiteralName(schema.DisplayName(tables[0].lock.Relation)) // the warning says who waits
+				lines = append(lines, answer.Textf("For %v, %s", name, tables[0].describeDuration()))
+			} else {
+				lines = append(lines, describeBlockedTables(tables)...)
+			}
 		}
-		lines = append(lines, describeBlockedTables(tables)...)
 	}
 
 	lines = answer.TruncateLines(maxBlockedTables, lines, "The full plan has %d more locks.")
@@ -97,7 +86,8 @@ func (m migrationPreview) blockedTablesParagraph() *answer.Section {
 		return nil
 	}
 
-	paragraph := answer.Paragraph(severity, lines...)
+	heldLocks := ops.Filter(m.Harms, func(h harm.Harm) bool { return h.Finding.Rule == lint.LockHeldRule })
+	paragraph := answer.Paragraph(harm.List(heldLocks).WorstLevel(), lines...)
 	paragraph.ID = requests.EstimateSectionID
 	return paragraph
 }

@@ -2,141 +2,127 @@ package migrations
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/review/compare"
+	"github.com/dbbot/dbbot/ops/review/harm"
 	"github.com/dbbot/dbbot/ops/review/lint"
-	"github.com/dbbot/dbbot/ops/review/lint/schema"
 )
 
-// maxHarmedTables keeps the sentence about the harm short. The paragraphs above it name all tables.
-const maxHarmedTables = 3
+// moreInDetails ends a list that is too long for the card.
+const moreInDetails = "and %d more, in the details"
 
-// harm is one kind of harm, as the end of a sentence: "deletes data in orders". It is zero if the plan does not do it.
-type harm struct {
-	severity ops.Severity
-	clause   string
+// harmParagraphs states each harm of the review once, the worst first. Those of one kind and level share a paragraph,
+// except the first failures and changes of access. asker decides which buttons end the sessions that block the run.
+func (m migrationPreview) harmParagraphs(asker command.Asker) (paragraphs []*answer.Section) {
+	harms := joinSimilarHarms(ops.Filter(m.Harms.ListWarnings(), func(h harm.Harm) bool {
+		return h.Kind != harm.LosesData && h.Finding.Rule != lint.LockHeldRule // see blockedTablesParagraph
+	}))
+	slices.SortStableFunc(harms, func(a, b harm.Harm) int {
+		return cmp.Or(cmp.Compare(b.Level, a.Level), cmp.Compare(a.Kind, b.Kind))
+	})
+
+	for i, h := range harms {
+		standsAlone := i < maxShownRisks && (h.Kind == harm.Fails || h.Kind == harm.ChangesAccess)
+		if i == 0 || standsAlone || h.Kind != harms[i-1].Kind || h.Level != harms[i-1].Level {
+			paragraphs = append(paragraphs, &answer.Section{Severity: h.Level, IsParagraph: true})
+		}
+
+		paragraph := paragraphs[len(paragraphs)-1]
+		paragraph.Lines = append(paragraph.Lines, m.describeHarm(h)...)
+		if h.Kind == harm.Fails {
+			paragraph.Subject += formatFailureSubject(h.Finding.Step, h.Finding.Statement)
+		}
+		if h.Finding.Holder != nil {
+			paragraph.Buttons = m.endLockHolderButtons(asker)
+		}
+	}
+	for _, p := range paragraphs {
+		p.Summary, p.Lines = p.Lines[0], answer.TruncateLines(maxShownLosses, p.Lines, moreInDetails)[1:]
+	}
+
+	if m.Harms.NeedsBackup() {
+		paragraphs = slices.Insert(paragraphs, 0, m.dataLossParagraph())
+	}
+	answer.SortWorstFirst(paragraphs, func(s *answer.Section) ops.Severity { return s.Severity })
+	return paragraphs
 }
 
-// summarizeHarm returns the paragraph that a card has beside its buttons, or nil. See answer.View.Harm.
-func (m migrationPreview) summarizeHarm() *answer.Section {
-	harms := []harm{m.findFailureHarm(), m.findLossHarm(), m.findLiveCodeHarm(), m.findLockHarm()}
-	harms = ops.Filter(harms, func(h harm) bool { return h.severity >= ops.Warning })
+// formatFailureSubject identifies a failing statement, so that a later rehearsal can replace its paragraph.
+func formatFailureSubject(step, statement int) string {
+	return fmt.Sprintf("fails %d/%d;", step, statement)
+}
 
-	severity := ops.NoSeverity
+// joinSimilarHarms writes one sentence for all harms that differ only in their objects or their positions.
+func joinSimilarHarms(harms harm.List) (joined harm.List) {
+	positions := map[string]int{}
 	for _, h := range harms {
-		severity = max(severity, h.severity)
-	}
-
-	var sentence answer.Text
-	if len(harms) > 0 {
-		clauses := ops.Map(harms, func(h harm) string { return h.clause })
-		sentence = answer.Text{answer.StrongSpan("This " + joinWithLastWord(clauses, "and") + ".")}
-	}
-
-	if f, isFound := m.findWorstOtherFinding(); isFound && severityOfFinding(f) > severity {
-		severity = severityOfFinding(f)
-		sentence = answer.JoinTexts(" ", sentence, answer.PlainText(answer.JoinNonEmpty(" ", f.Message, f.Why)))
-	}
-	if sentence == nil {
-		return nil
-	}
-	return answer.Paragraph(severity, sentence)
-}
-
-func (m migrationPreview) findFailureHarm() harm {
-	switch {
-	case m.WillFail():
-		return harm{ops.Critical, "will fail"}
-	case m.MayFail():
-		return harm{ops.Critical, "may fail"}
-	}
-	return harm{}
-}
-
-func (m migrationPreview) findLossHarm() harm {
-	losses := m.DataLossFindings()
-	if len(losses) == 0 {
-		return harm{}
-	}
-
-	verb := "may destroy data"
-	if lint.WorstUnallowedLevel(losses) == lint.Severe {
-		verb = "destroys data"
-	}
-	severity, _ := m.judgeDataLoss()
-	return harm{severity, answer.JoinNonEmpty(" in ", verb, joinHarmedTables(listTablesOfFindings(losses)))}
-}
-
-// findLiveCodeHarm prefers what the rehearsal has proved.
-func (m migrationPreview) findLiveCodeHarm() harm {
-	severity := ops.Warning
-	for _, f := range ops.Filter(m.Findings, breaksCodeByRename) {
-		severity = max(severity, severityOfFinding(f))
-	}
-
-	report := m.Rehearsal.Comparison
-	failing := m.listBrokenLiveStatements()
-	switch {
-	case report != nil && len(report.AccessFailures) > 0:
-		tables := ops.Map(report.AccessFailures, func(f compare.AccessFailure) string { return f.Table.String() })
-		severity = max(severity, groupAccessFailures(report.AccessFailures).section.Severity)
-		return harm{severity, "breaks queries on " + joinHarmedTables(tables)}
-	case len(failing) > 0:
-		return harm{severity, "breaks " + ops.FormatCount(len(failing), "live statement")}
-	case m.liveCode != nil, slices.ContainsFunc(m.Findings, breaksCodeByRename):
-		return harm{severity, "may break live code"}
-	}
-	return harm{}
-}
-
-// findLockHarm names all tables that a transaction with a warning blocks, because they wait as long as its own.
-func (m migrationPreview) findLockHarm() (found harm) {
-	var tables []string
-	for _, transaction := range m.listBlockingTransactions() {
-		if len(transaction.warnings) == 0 {
+		plural := h.Finding.Plural
+		key := h.Level.String() + cmp.Or(plural.Opening, h.Finding.Message)
+		position, hasSimilar := positions[key]
+		if !hasSimilar || h.Finding.Message == "" {
+			positions[key], joined = len(joined), append(joined, h)
 			continue
 		}
 
-		for _, f := range transaction.warnings {
-			found.severity = max(found.severity, severityOfFinding(f))
-		}
-		for _, table := range transaction.tables {
-			tables = append(tables, schema.DisplayName(table.lock.Relation))
-		}
-		tables = append(tables, listTablesOfFindings(transaction.warnings)...)
-	}
-
-	found.clause = "blocks " + cmp.Or(joinHarmedTables(tables), "other sessions") + " while it runs"
-	return found
-}
-
-// findWorstOtherFinding skips the findings that have a clause of their own.
-func (m migrationPreview) findWorstOtherFinding() (_ lint.Finding, isFound bool) {
-	findings := slices.Concat(m.FindingsOfLevel(lint.Severe), m.FindingsOfLevel(lint.Warning))
-	for _, f := range mergeSimilarFindings(findings) {
-		if !f.LosesData && !f.PredictsRefusal() && !warnsOfLock(f) && !breaksCodeByRename(f) {
-			return f, true
+		first := &joined[position].Finding
+		newNames := ops.Filter(plural.Names, func(name string) bool { return !slices.Contains(first.Plural.Names, name) })
+		if names := slices.Concat(first.Plural.Names, newNames); len(newNames) > 0 {
+			first.Plural.Names = names
+			first.Message, first.Why = plural.Opening+" "+ops.JoinNames(names, len(names))+".", plural.Why
 		}
 	}
-	return lint.Finding{}, false
+	return joined
 }
 
-func breaksCodeByRename(f lint.Finding) bool {
-	return isRename(f) && f.Level != lint.Note && !f.LosesData
-}
-
-func listTablesOfFindings(findings []lint.Finding) []string {
-	findings = ops.Filter(findings, func(f lint.Finding) bool { return f.Table != "" })
-	return ops.Map(findings, func(f lint.Finding) string { return schema.DisplayName(f.Table) })
-}
-
-func joinHarmedTables(names []string) string {
-	names = slices.Compact(slices.Sorted(slices.Values(names)))
-	if len(names) > maxHarmedTables {
-		return ops.FormatCount(len(names), "table")
+// describeHarm returns the lines of a card for the best evidence of a harm.
+func (m migrationPreview) describeHarm(h harm.Harm) []answer.Text {
+	f := h.Finding
+	switch {
+	case h.Detector == harm.Statements:
+		return []answer.Text{describeFailingStatements(h.Statements...)}
+	case h.Detector == harm.Probes:
+		return []answer.Text{answer.Figure("Queries will fail:", describeAccessFailures(h))}
+	case h.Detector == harm.Rehearsal && h.Kind == harm.Fails:
+		paragraph := requests.AsParagraph(*m.rehearsalFailureSection())
+		return append([]answer.Text{paragraph.Summary}, paragraph.Lines...)
+	case f.Holder != nil:
+		return answer.NonEmptyLines(answer.EndSentenceWithSpace(f.Message) + "The run will wait for it.")
 	}
-	return answer.JoinNames(names)
+
+	sentences := answer.JoinNonEmpty(" ", f.Message, f.Why) + m.describeMeasuredDuration(f) + describeAllowance(f)
+	return append(answer.NonEmptyLines(sentences), describeEffectSQL(f)...)
+}
+
+// describeAllowance returns a sentence to append if the file allows a finding.
+func describeAllowance(f lint.Finding) string {
+	if !isAllowed(f) {
+		return ""
+	}
+	return " The file allows this: " + answer.InCurlyQuotes(ops.Printable(f.AllowReason, maxSQLRunes))
+}
+
+// describeCertaintyOfLoss returns the sentence that begins the losses, or "" if there are none.
+func (m migrationPreview) describeCertaintyOfLoss() string {
+	sentences := map[ops.Severity]string{ops.Critical: "Data will be lost.", ops.Warning: "Data may be lost."}
+	return sentences[m.Harms.OfKind(harm.LosesData).WorstLevel()]
+}
+
+// dataLossParagraph lists all losses. It has the colour of the plan, so that a card never shows them without one.
+func (m migrationPreview) dataLossParagraph() *answer.Section {
+	lines := ops.Map(m.Harms.OfKind(harm.LosesData), func(h harm.Harm) answer.Text {
+		f := h.Finding
+		if _, hasSize := m.Facts.Tables[f.Table]; hasSize && f.Rule == "change-without-where" {
+			f.Message = strings.TrimSuffix(f.Message, ".") + " (" + m.Facts.TableWithPartitions(f.Table).Size() + ")."
+		}
+		return answer.PlainText(f.Message + describeAllowance(f))
+	})
+
+	lines[0] = answer.Figure(m.describeCertaintyOfLoss(), lines[0])
+	return answer.Paragraph(m.severity(), answer.TruncateLines(maxShownLosses, lines, moreInDetails)...)
 }

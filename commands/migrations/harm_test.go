@@ -2,6 +2,7 @@ package migrations_test
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -13,13 +14,20 @@ import (
 	"github.com/dbbot/dbbot/ops/review/compare"
 )
 
-// findLastWarning returns the last paragraph of a card if it has the colour of a problem, and otherwise "".
+// findLastWarning returns the first warning of a card if it stands below the SQL and the question to the approvers.
 func findLastWarning(card answer.View) string {
-	last := card.Parts[len(card.Parts)-1].Section
-	if last.Severity < ops.Warning {
+	isWarning := func(p answer.Part) bool { return p.Section != nil && p.Section.Severity >= ops.Warning }
+	first := slices.IndexFunc(card.Parts, isWarning)
+	if first < 0 {
 		return ""
 	}
-	return answer.JoinTexts(" ", append([]answer.Text{last.Summary}, last.Lines...)...).String()
+
+	end := answer.View{Parts: card.Parts[first:]}
+	hasSQL := slices.ContainsFunc(end.Parts, func(p answer.Part) bool { return p.Code != nil })
+	if hasSQL || strings.Contains(end.FormatText(), "decide") {
+		return "a warning above the end"
+	}
+	return card.Parts[first].Section.Summary.String()
 }
 
 func TestOfferAndRequestEndWithHarmAndHaveNoGreenButton(t *testing.T) {
@@ -29,9 +37,18 @@ func TestOfferAndRequestEndWithHarmAndHaveNoGreenButton(t *testing.T) {
 	}{
 		{addGiftNote, "", answer.Primary},
 		{"CREATE TABLE carts (id bigint)", "", answer.Primary},
-		{"ALTER TABLE orders DROP total", "This destroys data in orders.", answer.Danger},
-		{addGiftNote + "TRUNCATE orders", "This destroys data in orders.", answer.Danger},
-		{"ALTER TABLE orders RENAME total TO sum", "This may break live code.", answer.Danger},
+		{"ALTER TABLE orders DROP total", "Data will be lost. The column total of orders is dropped.", answer.Danger},
+		{
+			addGiftNote + "TRUNCATE orders",
+			"Data will be lost. orders is emptied (about 18,000 rows, 1.9 MB).",
+			answer.Danger,
+		},
+		{
+			"ALTER TABLE orders RENAME total TO sum",
+			"The column total of orders becomes sum. " +
+				"Live code fails after the migration, and new code fails before it.",
+			answer.Danger,
+		},
 		{"UPDATE orders SET total = 0 WHERE total < 0", "", answer.Primary},
 		{
 			"ALTER TYPE mood RENAME VALUE 'a' TO 'b'",
@@ -49,7 +66,7 @@ func TestOfferAndRequestEndWithHarmAndHaveNoGreenButton(t *testing.T) {
 		}
 
 		for _, card := range []answer.View{offer, requests.CardView(r, requests.CardFacts{})} {
-			if findLastWarning(card) != tt.harm {
+			if findLastWarning(card) != tt.harm || tt.harm != "" && strings.Count(card.FormatText(), tt.harm) > 1 {
 				t.Errorf("got\n%s\nwant %q at the end", card.FormatText(), tt.harm)
 			}
 		}
@@ -64,7 +81,8 @@ func TestHarmNamesAllTablesThatWaitForLongStatement(t *testing.T) {
 	s.Facts.Tables["public.orders"] = orders
 
 	card := requests.CardView(planRequest(t, s, "migrate up orders"), requests.CardFacts{})
-	if want := "This blocks orders, tags while it runs."; findLastWarning(card) != want {
+	_, end, _ := strings.Cut(card.FormatText(), findLastWarning(card))
+	if want := "tags is blocked for reads and writes"; !strings.Contains(end, want) || !strings.Contains(end, "orders is") {
 		t.Errorf("got\n%s\nwant %q at the end", card.FormatText(), want)
 	}
 }
@@ -169,10 +187,7 @@ func TestCardLeavesOutRiskThatFailingStatementProves(t *testing.T) {
 
 func TestCardSaysOnceThatUpsertsFailWithoutKey(t *testing.T) {
 	key := compare.LostKey{Table: "public.rates", Name: "by_plan", Parts: []string{"plan"}, AllowsDuplicates: true}
-	for cause, want := range map[string]string{
-		"by_plan": "rates (plan). Duplicates are then possible.",
-		"by_code": "rates (plan). Upserts on this key then fail, and duplicates are possible.",
-	} {
+	for cause, predictsFailure := range map[string]bool{"by_plan": false, "by_code": true} {
 		failing := compare.LiveStatement{
 			RecordedStatement: compare.RecordedStatement{Text: "SELECT 1", Usage: compare.Usage{Calls: 9}},
 			Error:             compare.ServerError{Code: "42P10", Cause: compare.Object{Table: key.Table, Name: cause}},
@@ -183,8 +198,9 @@ func TestCardSaysOnceThatUpsertsFailWithoutKey(t *testing.T) {
 		}
 
 		card := newComparedFixture(t, "SELECT 1;", report).Plan(t, "migrate up orders").View.Short.FormatText()
-		if !strings.Contains(card, want) {
-			t.Errorf("got\n%s\nwant %q", card, want)
+		hasDuplicates := strings.Contains(card, "Duplicates of rates (plan) are then possible.")
+		if !hasDuplicates || strings.Contains(card, "Upserts on this key then fail.") != predictsFailure {
+			t.Errorf("got\n%s\nwant duplicates, and a prediction: %t", card, predictsFailure)
 		}
 	}
 }
@@ -197,9 +213,9 @@ func TestCardEndsWithProblemThatItsPlanHasNoSentenceFor(t *testing.T) {
 		t.Errorf("got\n%s\nwant %q at the end", card.FormatText(), want)
 	}
 
-	olderPlan := newCardFixture(t, "ALTER TABLE orders DROP total").Plan(t, "migrate up orders").View
-	olderPlan.Short.Harm = nil
-	r.PlanView = MarshalView(olderPlan)
+	r.PlanView = []byte(`{"Short": {"Verdict": "bad", "Harm": {"Summary": [{"Text": "This destroys data."}]}, "Parts": [
+		{"Section": {"Verdict": "bad", "IsParagraph": true, "Summary": [{"Text": "Data will be lost."}]}},
+		{"Code": {"Text": "DROP TABLE orders"}}]}}`) // as version 0.14 stored it
 	card = requests.CardView(r, requests.CardFacts{})
 	if !strings.HasPrefix(findLastWarning(card), "Data will be lost.") {
 		t.Errorf("got\n%s\nwant the loss at the end", card.FormatText())
@@ -225,8 +241,8 @@ func TestCardNamesEachErrorOnceAndDetailsHaveAllStatements(t *testing.T) {
 	if !strings.Contains(details, "SELECT rare") || !strings.Contains(details, "SELECT usual") {
 		t.Errorf("got\n%s\nwant all statements", details)
 	}
-	if want := "This destroys data in orders and breaks 3 live statements."; plan.Short.Harm.Summary.String() != want {
-		t.Errorf("harm = %q, want %q", plan.Short.Harm.Summary, want)
+	if !strings.Contains(card, "Data will be lost.") || !strings.Contains(card, "and 2 others will fail") {
+		t.Errorf("got\n%s\nwant the loss, and the number of statements", card)
 	}
 }
 

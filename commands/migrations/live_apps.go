@@ -11,18 +11,26 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/release"
+	"github.com/dbbot/dbbot/ops/review"
+	"github.com/dbbot/dbbot/ops/trend"
 )
 
-// liveApp is the live release of an application.
-type liveApp struct {
-	name       string
-	since      time.Time // zero if unknown
-	migrations []string  // the names of those in its commit; nil if unknown
-	isAssumed  bool      // its commit has a successful status, but dbbot cannot see the deployment
+// readLiveCode adds to the live releases how often each statement had run before them.
+func (t Tools) readLiveCode(ctx context.Context, target ops.Target) review.LiveCode {
+	code := t.readLiveApps(ctx, target)
+	if t.Readings == nil || code.Since.IsZero() {
+		return code
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, optionalReadTimeout)
+	defer cancel()
+	history, _ := t.Readings.ListAllStatementReadings(ctx, target.Database) // without them, all statements count as live
+	code.Reading, _ = trend.FindReadingAtRelease(history, code.Since, time.Now())
+	return code
 }
 
 // readLiveApps omits the applications of the database that have no release yet.
-func (t Tools) readLiveApps(ctx context.Context, target ops.Target) (apps []liveApp) {
+func (t Tools) readLiveApps(ctx context.Context, target ops.Target) (code review.LiveCode) {
 	ctx, cancel := context.WithTimeout(ctx, optionalReadTimeout)
 	defer cancel()
 	for _, app := range command.FindAppsOfDatabase(t.Apps, target) {
@@ -37,24 +45,27 @@ func (t Tools) readLiveApps(ctx context.Context, target ops.Target) (apps []live
 		}
 
 		migrations := t.listMigrationsOfCommit(ctx, target, live.Commit.SHA)
-		apps = append(apps, liveApp{name: app.Name, since: r.LiveSince(), migrations: migrations})
+		code.Apps = append(code.Apps, review.LiveApp{Name: app.Name, Migrations: migrations})
+		if r.LiveSince().After(code.Since) {
+			code.Since = r.LiveSince()
+		}
 	}
 
 	if t.Databases[target.Database].WritesCommitStatuses {
-		apps = append(apps, t.readAppBehindStatuses(ctx, target))
+		code.Apps = append(code.Apps, t.readAppBehindStatuses(ctx, target))
 	}
-	return apps
+	return code
 }
 
 // readAppBehindStatuses takes the newest commit with a successful status as the live release.
-func (t Tools) readAppBehindStatuses(ctx context.Context, target ops.Target) liveApp {
-	app := liveApp{name: "your application", isAssumed: true}
+func (t Tools) readAppBehindStatuses(ctx context.Context, target ops.Target) review.LiveApp {
+	app := review.LiveApp{Name: "your application", IsAssumed: true}
 	if t.TaskRecords == nil {
 		return app
 	}
 
 	if record, err := release.Records.Read(ctx, t.TaskRecords, target.Database); err == nil {
-		app.migrations = t.listMigrationsOfCommit(ctx, target, record.Value.Gates[release.StatusGate].Released)
+		app.Migrations = t.listMigrationsOfCommit(ctx, target, record.Value.Gates[release.StatusGate].Released)
 	}
 	return app
 }
@@ -65,17 +76,6 @@ func (t Tools) listMigrationsOfCommit(ctx context.Context, target ops.Target, co
 		return nil
 	}
 	return migrate.Names(t.ReadFilesOfCommit(ctx, target, commit).Set.Migrations)
-}
-
-// listAppsThatLackMigrations returns the applications whose live code is older than at least one of these migrations.
-func listAppsThatLackMigrations(apps []liveApp, migrationNames []string) (names []string) {
-	for _, app := range apps {
-		isMissing := func(name string) bool { return !slices.Contains(app.migrations, name) }
-		if slices.ContainsFunc(migrationNames, isMissing) {
-			names = append(names, app.name)
-		}
-	}
-	return names
 }
 
 // excludeMigrationsAwaitingRelease leaves out the migrations that wait for a release and those after them, unless the
@@ -90,7 +90,7 @@ func (t Tools) excludeMigrationsAwaitingRelease(
 
 	live := t.readLiveApps(ctx, s.Target)
 	awaitsRelease := func(m migrate.Migration) bool {
-		return s.Status.WasDeferred(m) && len(listAppsThatLackMigrations(live, []string{m.Name})) > 0
+		return s.Status.WasDeferred(m) && len(live.ListAppsOlderThan(m.Name)) > 0
 	}
 	pending := s.Status.Pending
 	first := slices.IndexFunc(pending, awaitsRelease)
@@ -108,7 +108,7 @@ func (t Tools) excludeMigrationsAwaitingRelease(
 
 	names := migrate.Names(deferred)
 	message := answer.JoinNames(names) + " runs after the next release of " +
-		answer.JoinNames(listAppsThatLackMigrations(live, names)) + "."
+		answer.JoinNames(live.ListAppsOlderThan(names...)) + "."
 	if len(pending) > len(deferred) {
 		message += " The later migrations wait for it."
 	}

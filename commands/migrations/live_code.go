@@ -2,159 +2,95 @@ package migrations
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
-	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/review/compare"
+	"github.com/dbbot/dbbot/ops/review"
+	"github.com/dbbot/dbbot/ops/review/harm"
 	"github.com/dbbot/dbbot/ops/review/lint/breaking"
-	"github.com/dbbot/dbbot/ops/review/lint/schema"
 )
 
-// liveCodeRisk says that live code may use something that the steps drop or rename.
-type liveCodeRisk struct {
-	apps   []string
-	breaks []breaking.Change // without any, dbbot cannot see whether the deployment has ended
-
-	advice          string // may be empty
-	canRunAfterward bool   // all drops can run after the release
-	buttons         []answer.Button
-}
-
-// findLiveCodeRisk returns nil if dbbot has seen that all live code knows these migrations.
-func (m migrationPreview) findLiveCodeRisk() *liveCodeRisk {
-	breaks := ops.Filter(m.FindBreakingChanges(), func(b breaking.Change) bool {
-		report := m.Rehearsal.Comparison
-		return b.BreaksOlderCode() && (report == nil || !report.StillWorks(b.Table, b.Name))
-	})
-	migrations := ops.Map(breaks, func(b breaking.Change) string { return b.Migration })
-
-	apps := listAppsThatLackMigrations(m.releases.apps, migrations)
-	switch {
-	case len(apps) == 0 && m.awaitsUnseenDeployment():
-		return &liveCodeRisk{}
-	case len(apps) == 0:
-		return nil
+// liveCodeSection says what the live code may use of the things that the files drop or rename. It may be nil.
+func (m migrationPreview) liveCodeSection() *answer.Section {
+	harms := m.Harms.OfDetector(harm.Names).ListWarnings()
+	if len(harms) == 0 {
+		return m.unseenDeploymentSection()
 	}
 
-	risk := &liveCodeRisk{apps: apps, breaks: breaks}
-	drops := ops.Filter(breaks, func(b breaking.Change) bool { return b.Kind == breaking.Dropped })
+	advice, buttons := m.adviseOnOrder()
+	section := answer.Section{ID: "live_code", Title: "Live code", Severity: ops.Warning, Buttons: buttons}
+	return fillSection(section, append(listMessages(harms), answer.NonEmptyLines(advice)...))
+}
+
+// adviceParagraph gives a card its one advice about the live code. It may be nil.
+func (m migrationPreview) adviceParagraph() *answer.Section {
+	if m.hasRenames() {
+		section := m.renameSection()
+		return answer.Paragraph(ops.NoSeverity, append([]answer.Text{section.Summary}, section.Lines...)...)
+	}
+
+	advice, buttons := m.adviseOnOrder()
+	mayBeOutdated := !m.LiveCode.Reading.At.After(m.LiveCode.Since)
+	switch {
+	case advice != "":
+	case len(m.Harms.OfDetector(harm.Catalogue).ListWarnings()) > 0:
+		advice = "Drop the unique key only after a release that does not need it."
+	case len(m.Harms.OfKind(harm.BreaksOlderCode).OfDetector(harm.Statements)) > 0 && mayBeOutdated:
+		advice = "These calls may come from earlier releases, so check the live one."
+	}
+	return fillSection(answer.Section{IsParagraph: true, Buttons: buttons}, answer.NonEmptyLines(advice))
+}
+
+// adviseOnOrder says whether the files can run after the release, if live code is older. A rename has its own advice.
+func (m migrationPreview) adviseOnOrder() (advice string, _ []answer.Button) {
+	files := ops.Map(m.Harms.OfDetector(harm.Names), func(h harm.Harm) string { return h.File })
+	apps := m.LiveCode.ListAppsOlderThan(files...)
+	drops := ops.Filter(m.BreakingChanges, func(b breaking.Change) bool { return b.Kind == breaking.Dropped })
 
 	switch {
-	case m.hasRenames(): // see renameSection
-	case slices.ContainsFunc(breaks, func(b breaking.Change) bool { return b.Kind == breaking.Renamed }):
-		risk.advice = "A new name breaks the live code once the migration has run. " +
-			"Until then, it breaks the new code. Keep both names until the release is live."
+	case len(apps) == 0, m.hasRenames():
+	case slices.ContainsFunc(m.BreakingChanges, func(b breaking.Change) bool { return b.Kind == breaking.Renamed }):
+		return "Keep both names until the release is live.", nil
 	case len(drops) > 0 && m.Unchecked.FactsErr == nil:
-		m.offerDeferral(risk, drops)
+		return m.offerDeferral(apps, drops)
 	}
-	return risk
+	return "", nil
 }
 
-// toSection returns nil for nil.
-func (risk *liveCodeRisk) toSection() *answer.Section {
-	if risk == nil {
-		return nil
-	}
-
-	section := &answer.Section{
-		ID: "live_code", Title: "Live code", Severity: ops.Warning,
-		Summary: answer.PlainText(answer.JoinNames(risk.apps) + " " + describeBreaks(risk.breaks)),
-		Lines:   answer.NonEmptyLines(risk.advice), Buttons: risk.buttons,
-	}
-	switch {
-	case len(risk.breaks) == 0:
-		section.Summary = answer.Textf(
-			"%v dbbot cannot see that. Run this only when the old code has stopped everywhere.",
-			answer.StrongSpan("Has your deployment ended?"))
-	case risk.canRunAfterward:
-		section.Summary = answer.Textf("%v: run it after the release", section.Summary)
-	}
-	return section
-}
-
-// splitLiveCodeSection is for the card, which does not guess what a failing statement proves. Both results may be nil.
-func (m migrationPreview) splitLiveCodeSection() (warning []*answer.Section, advice *answer.Section) {
-	if m.liveCode == nil {
-		return nil, nil
-	}
-
-	risk, errorGroups := *m.liveCode, groupByError(m.listBrokenLiveStatements())
-	failing := slices.Concat(errorGroups[:min(len(errorGroups), maxEffectsOnCard)]...)
-	unproven := liveCodeRisk{apps: risk.apps}
-	unproven.breaks = ops.Filter(risk.breaks, func(b breaking.Change) bool { return !isProvenBy(failing, b) })
-	if len(unproven.breaks) > 0 || len(risk.breaks) == 0 {
-		warning = append(warning, requests.AsParagraph(*unproven.toSection()))
-	}
-
-	if risk.canRunAfterward {
-		risk.advice = "Run it after the release of " + answer.JoinNames(risk.apps) + "."
-	}
-	if risk.advice != "" {
-		advice = &answer.Section{
-			ID: "what_to_do", Title: "What to do", Severity: ops.Warning,
-			Summary: answer.PlainText(risk.advice), Buttons: risk.buttons,
-		}
-	}
-	return warning, advice
-}
-
-// isProvenBy also wants the table in the statement, because PostgreSQL's error may name only the column.
-func isProvenBy(failing []compare.LiveStatement, b breaking.Change) bool {
-	_, table := schema.SplitKey(b.Table)
-	return slices.ContainsFunc(failing, func(s compare.LiveStatement) bool {
-		return b.ExplainsError(s.Error.Message) && strings.Contains(strings.ToLower(s.Text), strings.ToLower(table))
-	})
-}
-
-func describeBreaks(breaks []breaking.Change) string {
-	var usedObjects, omittedColumns, risks []string
-	for _, b := range breaks {
-		if b.Kind == breaking.Required {
-			omittedColumns = append(omittedColumns, b.Object)
-		} else {
-			usedObjects = append(usedObjects, b.Object)
-		}
-	}
-
-	if len(usedObjects) > 0 {
-		risks = append(risks, "may use "+answer.JoinNames(usedObjects))
-	}
-	if len(omittedColumns) > 0 {
-		risks = append(risks, "may leave out "+answer.JoinNames(omittedColumns))
-	}
-	return answer.JoinNonEmpty(" and ", risks...)
-}
-
-// offerDeferral adds the button if all drops can run after the release, and otherwise says what to change.
-func (m migrationPreview) offerDeferral(risk *liveCodeRisk, drops []breaking.Change) {
+// offerDeferral has a button if all drops can run after the release, and otherwise says what to change.
+func (m migrationPreview) offerDeferral(apps []string, drops []breaking.Change) (_ string, buttons []answer.Button) {
 	deferrable, refusal := listDeferrable(slices.Concat(m.waitingSteps, m.steps), m.Facts, m.usedColumns)
 	mustRunFirst := func(b breaking.Change) bool { return !slices.Contains(migrate.Names(deferrable), b.Migration) }
 	if slices.ContainsFunc(drops, mustRunFirst) && m.Set.Change == nil {
 		deferrable = findDeferrableOfOlderCommit(m.steps, m.Facts, m.usedColumns, m.commitEnds)
 	}
 	if slices.ContainsFunc(drops, mustRunFirst) {
-		risk.advice = ops.ErrorMessageWithHint(refusal, "")
-		return
+		return ops.ErrorMessageWithHint(refusal, ""), nil
 	}
 
-	risk.canRunAfterward = true
 	if plansAllMergedFiles := m.Set.Change == nil && len(m.steps) == len(m.Status.Pending); plansAllMergedFiles {
 		call := command.MigrateDeferInfo.Call(deferrable[len(deferrable)-1].Name, m.Target.Database)
-		risk.buttons = []answer.Button{{Name: "Run after release", Call: call}}
+		buttons = []answer.Button{{Name: "Run after release", Call: call}}
 	}
+	return "Run it after the release of " + answer.JoinNames(apps) + ".", buttons
 }
 
-// awaitsUnseenDeployment is true for deferred migrations whose release dbbot cannot see. A successful status only lets
-// a deployment start.
-func (m migrationPreview) awaitsUnseenDeployment() bool {
-	apps := m.releases.apps
-	seesReleases := len(apps) > 0 && !slices.ContainsFunc(apps, func(app liveApp) bool { return app.isAssumed })
-	return !seesReleases && slices.ContainsFunc(m.steps, m.wasDeferred)
+// unseenDeploymentSection asks about deferred migrations whose release dbbot cannot see, because a successful status
+// only lets a deployment start. It is nil if dbbot knows the answer.
+func (m migrationPreview) unseenDeploymentSection() *answer.Section {
+	apps := m.LiveCode.Apps
+	seesReleases := len(apps) > 0 && !slices.ContainsFunc(apps, func(app review.LiveApp) bool { return app.IsAssumed })
+	isOlderCodeLive := len(m.Harms.OfDetector(harm.Names).ListWarnings()) > 0
+	if seesReleases || isOlderCodeLive || !slices.ContainsFunc(m.steps, m.wasDeferred) {
+		return nil
+	}
+
+	advice := answer.PlainText("dbbot cannot see that. Run this only when the old code has stopped everywhere.")
+	question := answer.Figure("Has your deployment ended?", advice)
+	return &answer.Section{ID: "live_code", Title: "Live code", Severity: ops.Warning, Summary: question}
 }
 
 func (m migrationPreview) wasDeferred(s apply.PreparedStep) bool {

@@ -36,7 +36,7 @@ func ViewNewestFiles(ctx context.Context, set migrate.MigrationSet, explainsLock
 	var worst lint.Finding
 	for i := len(steps) - 1; i >= len(steps)-count; i-- {
 		section, warnings := lintFile(ctx, set.Tool, steps[i], steps[:i], explainsLocks)
-		if len(warnings) > 0 && severityOfFinding(warnings[0]) > severityOfFinding(worst) {
+		if len(warnings) > 0 && warnings[0].Level.ToSeverity() > worst.Level.ToSeverity() {
 			worst = warnings[0]
 		}
 		sections = append(sections, section)
@@ -90,7 +90,7 @@ func lintFile(
 
 	findings := slices.Concat(preview.FindingsOfLevel(lint.Severe), preview.FindingsOfLevel(lint.Warning))
 	warnings, lockNotes := splitLockNotes(findings)
-	section.Severity = severityOfFinding(lint.Finding{Level: lint.WorstUnallowedLevel(warnings)})
+	section.Severity = lint.WorstUnallowedLevel(warnings).ToSeverity()
 	section.Summary = answer.PlainText(ops.FormatCount(len(warnings), "finding"))
 	if len(warnings) == 0 {
 		section.Summary = answer.PlainText("no warning")

@@ -2,12 +2,9 @@ package migrations
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/review/access"
-	"github.com/dbbot/dbbot/ops/review/rehearse"
 )
 
 const (
@@ -19,7 +16,7 @@ const (
 // listMissingEvidence returns the evidence that the plan lacks. A failed rehearsal is evidence.
 func (m migrationPreview) listMissingEvidence() (missing answer.MissingEvidence) {
 	if !m.HasPassedRehearsal() && m.Rehearsal.Failure == nil {
-		missing.Rehearsal = cmp.Or(m.explainIncompleteRehearsal(), m.explainSkippedRehearsal())
+		missing.Rehearsal = cmp.Or(m.Unchecked.IncompleteReason, m.explainSkippedRehearsal())
 	}
 
 	switch report := m.Rehearsal.Comparison; {
@@ -46,7 +43,7 @@ func (m migrationPreview) describeLiveStatementGap() string {
 // expected a rehearsal, so that scripts keep their exit code.
 func (m migrationPreview) notTriedSection() *answer.Section {
 	section := &answer.Section{ID: "not_tried", Title: "Not tried", Severity: ops.Unknown}
-	reason := m.explainIncompleteRehearsal()
+	reason := m.Unchecked.IncompleteReason
 	if reason == "" {
 		section.Severity = ops.NoSeverity
 		reason = m.explainSkippedRehearsal()
@@ -61,39 +58,6 @@ func (m migrationPreview) notTriedSection() *answer.Section {
 
 func (m migrationPreview) explainSkippedRehearsal() string {
 	return cmp.Or(m.Unchecked.NoRehearsalReason, m.Rehearsal.SkipReason)
-}
-
-// explainIncompleteRehearsal says what the rehearsal has not tried although the migrations affect it, or returns "".
-func (m migrationPreview) explainIncompleteRehearsal() string {
-	trace := m.Rehearsal
-	reason := cmp.Or(m.Unchecked.DistrustReason, trace.StopReason, trace.UncomparedReason)
-	changesPolicies := slices.ContainsFunc(m.Findings, withEffect(access.ChangedPolicy))
-	skipped := slices.IndexFunc(trace.Steps, func(s rehearse.Step) bool { return s.RefusalReason != "" })
-	switch {
-	case trace.RefusalReason != "":
-		return trace.RefusalReason
-	case reason == "" && skipped >= 0 && skipped < len(m.steps):
-		name := answer.ShortName(m.steps[skipped].Step.Migration.Name)
-		return name + " was not rehearsed. " + trace.Steps[skipped].RefusalReason
-	case trace.Comparison == nil:
-		return reason
-	case changesPolicies && len(trace.Comparison.UntriedRoles) > 0:
-		return "dbbot could not try the policies as " + formatRoles(trace.Comparison.UntriedRoles) + "."
-	case len(trace.Comparison.MissingObjects) > 0:
-		return describeMissingObjects(trace.Comparison.MissingObjects)
-	case len(trace.Comparison.UntriedCode) > 0 && !m.hasFailedInUse(*trace.Comparison):
-		return "dbbot could not try " + answer.JoinNames(trace.Comparison.UntriedCode) +
-			". The code is too slow, writes too much, or cannot be read."
-	}
-	return reason
-}
-
-func describeMissingObjects(objects []string) string {
-	missing := objects[0]
-	if len(objects) > 1 {
-		missing += " and " + ops.FormatCount(len(objects)-1, "other object")
-	}
-	return "The copy lacks " + missing + ", so dbbot could not try all code that this change affects."
 }
 
 // describeGapsOfRehearsal returns the sentences about what a successful rehearsal has not shown. It omits what

@@ -11,7 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/review"
-	"github.com/dbbot/dbbot/ops/review/lint"
+	"github.com/dbbot/dbbot/ops/review/harm"
 	"github.com/dbbot/dbbot/ops/review/lint/report"
 )
 
@@ -77,19 +77,24 @@ func (m migrationPreview) waitingStepsSection() *answer.Section {
 	}
 }
 
-// changedFilesSection says what an unmerged change breaks in the folder. It may be nil.
-func (d DatabaseMigrations) changedFilesSection() *answer.Section {
+// checkMerge returns what an unmerged change breaks in the folder.
+func (d DatabaseMigrations) checkMerge() []report.Finding {
 	if d.Set.Change == nil {
 		return nil
 	}
-	findings := report.CheckMerge(d.Set, d.Status.UnappliedOfBase())
+	return report.CheckMerge(d.Set, d.Status.UnappliedOfBase())
+}
+
+// changedFilesSection shows the findings of checkMerge. It may be nil.
+func (d DatabaseMigrations) changedFilesSection() *answer.Section {
+	findings := d.checkMerge()
 	if len(findings) == 0 {
 		return nil
 	}
 
 	section := &answer.Section{ID: "changed_files", Title: "Files"}
 	for _, f := range findings {
-		section.Severity = max(section.Severity, severityOfFinding(lint.Finding{Level: f.Level}))
+		section.Severity = max(section.Severity, f.Level.ToSeverity())
 		section.Lines = append(section.Lines, answer.PlainText(f.What+" "+f.Why))
 	}
 	section.Summary, section.Lines = section.Lines[0], answer.TruncateLines(maxShownRisks, section.Lines[1:], "and %d more files")
@@ -154,10 +159,9 @@ func addLinterFindings(ctx context.Context, view *answer.View, set migrate.Migra
 	view.JSONTitle = summarizeSteps(steps).TitleForScripts("Apply " + ops.FormatCount(len(steps), "migration"))
 	result, _ := review.Run(ctx, review.Request{Steps: steps, EarlierSteps: earlier, Tool: set.Tool}) // only a database causes errors
 	view.Title = formatPlanTitle(steps, result)
-	for _, f := range result.Findings {
-		if f.Level != lint.Note && f.AllowReason == "" {
-			view.AddProblem(severityOfFinding(f), answer.PlainText(answer.JoinNonEmpty(" ", f.Message, f.Why)))
-		}
+	for _, h := range result.Harms.OfDetector(harm.Linter).ListWarnings() {
+		f := h.Finding
+		view.AddProblem(h.Level, answer.PlainText(answer.JoinNonEmpty(" ", f.Message, f.Why)+describeAllowance(f)))
 	}
 	if section := newRenameSection(result.Findings, set.Tool); section != nil {
 		view.AddWithSeverity(requests.AsParagraph(*section))

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"sync"
 
 	"golang.org/x/sync/singleflight"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/review"
+	"github.com/dbbot/dbbot/ops/review/harm"
 )
 
 // PlanCommand shows what migrate up would do, without creating a request.
@@ -33,7 +35,7 @@ func PlanCommand(t Tools) command.Command {
 				result, err = preview()
 			}
 			a := result.(migrationPreview)
-			if err != nil && a.changedFilesSection() != nil {
+			if err != nil && len(a.checkMerge()) > 0 {
 				return a.viewWithoutPlan(ctx, err), nil
 			}
 			if err != nil {
@@ -58,7 +60,7 @@ func PlanCommand(t Tools) command.Command {
 // answerView is the plan as an answer. It is complete at a terminal, and truncated to Slack's limits in a chat.
 func (m migrationPreview) answerView(asker command.Asker) answer.View {
 	view := m.planView()
-	view.Short = m.shortAnswerView(view, asker)
+	view.Short = m.shortAnswerView(asker)
 	view.Notes = append(view.Notes, ops.Map(m.policyRefusals(),
 		func(why string) answer.Text { return answer.PlainText("migrate up is refused now. " + why) })...)
 	view.Buttons = append(m.endLockHolderButtons(asker), answer.RefreshAndShareButtons()...)
@@ -107,7 +109,8 @@ func (t Tools) previewAndRehearseMigration(
 	request := review.Request{
 		Steps: a.steps, Database: session, CanRehearse: t.Rehearsals.CanRehearse(a.Target.Database),
 		IsReaderOnly: wanted.skipsRehearsal, DistrustReason: t.findDistrustReason(ctx, a.DatabaseMigrations, wanted),
-		WaitingSteps: a.waitingSteps,
+		WaitingSteps: a.waitingSteps, IsNewDatabase: a.Status.IsNewDatabase(),
+		ReadLiveCode: sync.OnceValue(func() review.LiveCode { return t.readLiveCode(ctx, wanted.target) }),
 	}
 	if wanted.revision == "" {
 		request.Origin = review.Merged
@@ -115,7 +118,7 @@ func (t Tools) previewAndRehearseMigration(
 	ops.RunParallel(
 		func() { a.Result, err = review.Run(ctx, request) },
 		func() { a.backup = t.readBackupRequirement(ctx, a.Target, risk) },
-		func() { a.releases = t.readLiveReleases(ctx, a.Target) },
+		func() { request.ReadLiveCode() },
 		func() { a.otherDatabases = t.readOtherDatabases(ctx, a.DatabaseMigrations) })
 	if err != nil {
 		return a, err
@@ -124,14 +127,13 @@ func (t Tools) previewAndRehearseMigration(
 	if !request.CanRehearse {
 		a.Unchecked.NoRehearsalReason = cmp.Or(t.Databases[a.Target.Database].NoRehearsalReason, rehearsalIsOffText)
 	}
-	if len(a.releases.apps) > 0 && len(a.FindBreakingChanges()) > 0 {
+	if len(a.Harms.OfDetector(harm.Names).ListWarnings()) > 0 {
 		a.usedColumns, _ = t.readUsedColumns(ctx, a.DatabaseMigrations) // a deferral reads them again, or fails
 		a.commitEnds = t.listLastMigrationsOfWaitingCommits(ctx, a.Target)
 	}
-	if len(a.DataLossFindings()) > 0 {
+	if a.Harms.NeedsBackup() {
 		t.requireRecoveryPointForLoss(ctx, wanted.target, &a.backup)
 	}
-	a.liveCode = a.findLiveCodeRisk()
 	return a, nil
 }
 

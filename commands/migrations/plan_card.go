@@ -12,203 +12,83 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/policy"
-	"github.com/dbbot/dbbot/ops/review/lint"
 )
 
-// sectionsWithOwnShortForm are the ids of the details that shortPlanView writes in its own words. Every other section
-// with a severity appears on the card as it is: a problem before the SQL, and evidence after it.
-var sectionsWithOwnShortForm = []string{
-	"data_loss", "risks", "backup", "restore_point", "more_approvals", "not_tried_on_rows", "rename", "live_code",
-}
-
-// neutralEvidenceSections appear on the card even without a severity, because they say what is not proven.
-var neutralEvidenceSections = []string{
-	"earlier_statements", "unchecked_values", "waiting_migrations", "other_databases", "changed_outside_migrations",
-}
-
-// moreInDetails ends a list that is too long for the card.
-const moreInDetails = "and %d more, in the details"
-
-// shortPlanView says what the migrations change, then their harm, the advice, their SQL and the evidence. asker decides
-// which buttons end the sessions for which the run would wait.
-func (m migrationPreview) shortPlanView(details answer.View, asker command.Asker) *answer.View {
-	problems, evidence := splitFurtherSections(details)
-	liveCodeWarning, liveCodeAdvice := m.splitLiveCodeSection()
-	problems = slices.Concat(m.harmParagraphs(asker), problems, liveCodeWarning)
-	answer.SortWorstFirst(problems, func(s *answer.Section) ops.Severity { return s.Severity })
-
-	short := answer.NewShort(details.Severity, m.describeFailureRisk()+formatPlanTitle(m.steps, m.Result))
-	short.Forecast, short.Harm = m.describeFailureRisk(), m.summarizeHarm()
-	short.NotChecked = details.NotChecked
+// shortPlanView has the harms and the advice, then the SQL, and then what dbbot has checked. A card moves the first
+// part to its buttons.
+func (m migrationPreview) shortPlanView(asker command.Asker) *answer.View {
+	short := answer.NewShort(m.severity(), m.describeFailureRisk()+formatPlanTitle(m.steps, m.Result))
+	short.Forecast = m.describeFailureRisk()
+	short.NotChecked = m.listMissingEvidence()
 	short.PastTitle = formatOutcomeTitle(m.steps, m.Result)
-	short.AddWithSeverity(append(problems, m.blockedTablesParagraph())...)
-	short.AddSections(m.batchAdviceParagraph())
-	addAdvice(short, m.renameSection(), liveCodeAdvice)
+
+	circumstances := m.listCircumstances()
+	isProblem := func(s *answer.Section) bool { return s.Severity >= ops.Warning }
+	short.AddSections(m.harmParagraphs(asker)...)
+	short.AddSections(m.blockedTablesParagraph(), m.batchAdviceParagraph())
+	short.AddWithSeverity(ops.Filter(circumstances, isProblem)...)
 	short.AddWithSeverity(m.recoveryParagraph())
-	short.AddParagraph(ops.NoSeverity, m.describeUnusualSteps()...)
-	if skipped := m.notTriedSection(); skipped != nil && skipped.Severity == ops.NoSeverity { // otherwise a problem
-		short.AddSections(requests.AsParagraph(*skipped))
-	}
+	short.AddSections(m.adviceParagraph())
 	addReadableSQL(short, m.joinRedactedSQL())
 
+	short.AddParagraph(ops.NoSeverity, m.describeUnusualSteps()...)
 	m.addEvidence(short)
-	short.AddSections(append(evidence, m.untriedRowsParagraph())...)
+	for _, paragraph := range slices.DeleteFunc(circumstances, isProblem) {
+		paragraph.Severity = short.NotChecked.WithdrawOK(paragraph.Severity) // its colour would be that of the card
+		short.AddSections(paragraph)
+	}
+	short.AddSections(m.untriedRowsParagraph())
 
 	names := ops.Map(m.steps, func(s apply.PreparedStep) string { return s.Step.Migration.Name })
 	short.Notes = []answer.Text{answer.JoinTexts(" · ", answer.PlainText(formatNameRange(names)), commitLink(m.Set.Commit))}
 	return short
 }
 
+// listCircumstances returns the paragraphs about things other than the harms of the files.
+func (m migrationPreview) listCircumstances() (paragraphs []*answer.Section) {
+	for _, section := range []*answer.Section{
+		answer.Paragraph(ops.Critical, answer.NonEmptyLines(m.suggestBaseline())...),
+		answer.Paragraph(ops.Warning, m.describeEarlierLosses()...),
+		answer.Paragraph(ops.Warning, describeCommitDoubts(m.Set.Commit)),
+		m.changedFilesSection(), m.branchConflictSection(), m.unseenDeploymentSection(),
+		m.notTriedSection(), m.uncheckedValuesSection(ops.NoSeverity, m.listUnprovenRestrictions()),
+		m.earlierStatementsSection(), m.waitingStepsSection(), m.otherDatabasesSection(), m.driftSection(),
+	} {
+		if section != nil && len(section.Summary) > 0 {
+			paragraphs = append(paragraphs, requests.AsParagraph(*section))
+		}
+	}
+
+	if err := m.Unchecked.FactsErr; err != nil {
+		reason := answer.PlainText("dbbot could not check the tables: " + answer.ErrorText(err))
+		paragraphs = append(paragraphs, answer.Paragraph(ops.Warning, reason))
+	}
+	return paragraphs
+}
+
 // addEvidence says what a harmless verdict rests on, and what the rehearsal has not shown.
 func (m migrationPreview) addEvidence(short *answer.View) {
-	gaps := m.describeGapsOfRehearsal()
-	if short.Verdict() != ops.OK || slices.ContainsFunc(m.Findings, isAllowed) {
-		short.AddParagraph(ops.NoSeverity, answer.NonEmptyLines(gaps)...)
-		return
-	}
-
-	text := answer.JoinNonEmpty(" ", "dbbot found no data loss and no long locks.", m.describeRehearsal(), gaps)
-	short.AddParagraph(ops.OK, answer.PlainText(text))
-}
-
-// addAdvice skips nil sections. Advice counts for the verdict, but has no colour.
-func addAdvice(short *answer.View, sections ...*answer.Section) {
-	for _, section := range sections {
-		if section != nil {
-			advice := requests.AsParagraph(*section)
-			short.Severity, advice.Severity = max(short.Severity, advice.Severity), ops.NoSeverity
-			short.AddSections(advice)
+	goodNews := m.describeWorkingStatements()
+	if short.Verdict() == ops.OK && !slices.ContainsFunc(m.Findings, isAllowed) {
+		content := "schema"
+		if m.Rehearsal.HasRows {
+			content = "rows"
 		}
+		goodNews = answer.JoinNonEmpty(" ", "Tried on a copy of the "+content+": no data loss, no long locks.", goodNews)
+	}
+
+	text := answer.JoinNonEmpty(" ", goodNews, m.describeGapsOfRehearsal())
+	paragraph := short.AddParagraph(ops.NoSeverity, answer.NonEmptyLines(text)...)
+	if goodNews != "" {
+		paragraph.Severity = short.NotChecked.WithdrawOK(ops.OK)
 	}
 }
 
-// splitFurtherSections converts the sections of the details that have a severity and no short form of their own.
-func splitFurtherSections(details answer.View) (problems, evidence []*answer.Section) {
-	for _, part := range details.Parts {
-		s := part.Section
-		switch {
-		case s == nil, s.OnlyInFull, slices.Contains(sectionsWithOwnShortForm, s.ID):
-		case s.Severity == ops.NoSeverity && !slices.Contains(neutralEvidenceSections, s.ID):
-		case s.Severity <= ops.OK:
-			paragraph := requests.AsParagraph(*s)
-			paragraph.Severity = details.NotChecked.WithdrawOK(s.Severity) // its colour would be that of the card
-			evidence = append(evidence, paragraph)
-		default:
-			problems = append(problems, requests.AsParagraph(*s))
-		}
-	}
-	return problems, evidence
-}
-
-// harmParagraphs lists what the linter found, and what it could not check.
-func (m migrationPreview) harmParagraphs(asker command.Asker) []*answer.Section {
-	blockers := answer.Paragraph(ops.Warning, m.describeLockHolders()...)
-	blockers.Buttons = m.endLockHolderButtons(asker)
-
-	paragraphs := slices.Concat(
-		[]*answer.Section{m.dataLossParagraph(), m.earlierLossParagraph()},
-		m.riskParagraphs(lint.Severe),
-		[]*answer.Section{answer.Paragraph(ops.Critical, answer.NonEmptyLines(m.suggestBaseline())...), blockers},
-		m.riskParagraphs(lint.Warning),
-	)
-	paragraphs = append(paragraphs,
-		answer.Paragraph(ops.Warning, m.describeUncheckedParts()...), answer.Paragraph(ops.Warning, describeCommitDoubts(m.Set.Commit)))
-	return ops.Filter(paragraphs, func(s *answer.Section) bool { return len(s.Summary) > 0 })
-}
-
-// judgeDataLoss is critical only if the plan is, because only then approvers must type the database's name. An UPDATE that
-// fills many rows is a warning.
-func (m migrationPreview) judgeDataLoss() (severity ops.Severity, headline string) {
-	severity, headline = ops.Warning, "Data may be lost."
-	if m.severity() == ops.Critical {
-		severity = ops.Critical
-	}
-	if lint.WorstUnallowedLevel(m.DataLossFindings()) == lint.Severe {
-		headline = "Data will be lost."
-	}
-	return severity, headline
-}
-
-func (m migrationPreview) dataLossParagraph() *answer.Section {
-	severity, headline := m.judgeDataLoss()
-	losses := ops.Map(m.DataLossFindings(), m.describeLoss)
-	losses = answer.TruncateLines(maxShownLosses, losses, moreInDetails)
-	if len(losses) > 0 {
-		losses[0] = answer.Textf("%v %v", answer.StrongSpan(headline), losses[0])
-	}
-
-	return answer.Paragraph(severity, losses...)
-}
-
-// earlierLossParagraph warns that a down migration restores only the schema.
-func (m migrationPreview) earlierLossParagraph() *answer.Section {
-	return answer.Paragraph(ops.Warning, ops.Map(ops.Filter(m.steps, undoesDeletion), func(s apply.PreparedStep) answer.Text {
+// describeEarlierLosses warns that a down migration restores only the schema.
+func (m migrationPreview) describeEarlierLosses() []answer.Text {
+	return ops.Map(ops.Filter(m.steps, undoesDeletion), func(s apply.PreparedStep) answer.Text {
 		return answer.Textf("The data that %v deleted stays lost. Only a backup has it.", answer.LiteralName(s.Step.Migration.Name))
-	})...)
-}
-
-// describeLoss adds how many rows a statement without a condition changes, and that a drop may be a rename.
-func (m migrationPreview) describeLoss(f lint.Finding) answer.Text {
-	_, hasSize := m.Facts.Tables[f.Table]
-	switch {
-	case f.Rule == "change-without-where" && hasSize:
-		return answer.Textf("%s (%s).", strings.TrimSuffix(f.Message, "."), m.Facts.TableWithPartitions(f.Table).Size())
-	case f.Rename != nil:
-		return answer.PlainText(f.Message + " " + f.Why)
-	}
-	return answer.PlainText(f.Message)
-}
-
-// riskParagraphs gives each of the first findings about access a paragraph. The other findings of the level share one.
-func (m migrationPreview) riskParagraphs(level lint.Level) (paragraphs []*answer.Section) {
-	var lines []answer.Text
-	for _, f := range m.listRisks(level) {
-		line := answer.PlainText(answer.JoinNonEmpty(" ", f.Message, f.Why) + m.describeMeasuredDuration(f))
-		switch {
-		case f.Holder != nil, f.Rule == "lock-held": // see describeLockHolders and blockedTablesParagraph
-		case f.ChangesAccess() && len(paragraphs) < maxShownRisks:
-			paragraphs = append(paragraphs, answer.Paragraph(severityOfFinding(f), line))
-		default:
-			lines = append(lines, line)
-		}
-	}
-
-	lines = answer.TruncateLines(maxShownLosses, lines, moreInDetails)
-	return append(paragraphs, answer.Paragraph(severityOfFinding(lint.Finding{Level: level}), lines...))
-}
-
-func (m migrationPreview) describeLockHolders() []answer.Text {
-	var messages []string
-	for _, f := range m.Findings {
-		if f.Holder != nil && !isAllowed(f) && !slices.Contains(messages, f.Message) {
-			messages = append(messages, f.Message)
-		}
-	}
-
-	return ops.Map(messages, func(message string) answer.Text {
-		return answer.PlainText(answer.EndSentenceWithSpace(message) + "The run will wait for it.")
 	})
-}
-
-// describeUncheckedParts says what the linter could not check, and what Prisma warns of if the linter does not.
-func (m migrationPreview) describeUncheckedParts() []answer.Text {
-	var sentences []string
-	if m.Unchecked.FactsErr != nil {
-		sentences = append(sentences, "dbbot could not check the tables: "+answer.ErrorText(m.Unchecked.FactsErr))
-	}
-
-	for i, s := range m.steps {
-		if severityOfFinding(lint.Finding{Level: lint.WorstUnallowedLevel(m.StepFindings(i))}) >= ops.Warning {
-			continue
-		}
-		if s.Script.ParseError != "" {
-			sentences = append(sentences, "dbbot cannot read "+answer.ShortName(s.Step.Migration.Name)+", so treat it as risky: "+s.Script.ParseError)
-		}
-		for _, warning := range m.listPrismaWarnings(i) {
-			sentences = append(sentences, "Prisma warns: "+ops.Printable(warning, maxSQLRunes))
-		}
-	}
-	return answer.NonEmptyLines(sentences...)
 }
 
 // describeUnusualSteps says what the SQL does not show: where the run begins, and what the files allow themselves.
@@ -229,22 +109,12 @@ func (m migrationPreview) describeUnusualSteps() (lines []answer.Text) {
 		lines = append(lines, m.describeHalfBuiltIndexes(s)...)
 	}
 
-	for _, f := range ops.Filter(m.Findings, isAllowed) {
-		reason := answer.InCurlyQuotes(ops.Printable(f.AllowReason, maxSQLRunes))
-		lines = append(lines, answer.Textf("%s The file allows this: %s", f.Message, reason))
+	for _, h := range m.Harms.WithRepeats() {
+		if isAllowed(h.Finding) && !h.IsWarning() {
+			lines = append(lines, answer.PlainText(h.Finding.Message+describeAllowance(h.Finding)))
+		}
 	}
 	return lines
-}
-
-// describeRehearsal returns "" unless all statements succeeded in a rehearsal.
-func (m migrationPreview) describeRehearsal() string {
-	switch {
-	case !m.HasPassedRehearsal():
-		return ""
-	case m.Rehearsal.HasRows:
-		return "It took " + ops.FormatMilliseconds(m.Rehearsal.StatementTime()) + " on a copy of the rows."
-	}
-	return "It ran on a copy of the schema."
 }
 
 // recoveryParagraph says how lost data could come back. Without a loss, it only announces what dbbot does before the run.
@@ -257,10 +127,10 @@ func (m migrationPreview) recoveryParagraph() *answer.Section {
 	switch {
 	case plannedPointOf(b.restorePoint) != nil:
 		return paragraph(ops.NoSeverity, "dbbot first creates a restore point at "+b.restorePoint.Past.Service+"."+
-			m.describeRecoveryGap("restore point"))
+			m.describeRecoveryGap())
 	case b.rule.Backup == policy.BeforeMigration:
-		return paragraph(ops.NoSeverity, b.announceBackup()+m.describeRecoveryGap("backup"))
-	case len(m.DataLossFindings()) == 0:
+		return paragraph(ops.NoSeverity, b.announceBackup()+m.describeRecoveryGap())
+	case !m.Harms.NeedsBackup():
 		return nil
 	case b.storeError != nil:
 		return paragraph(ops.Unknown, "Only a backup can undo this, and dbbot could not read the backup store.")
@@ -276,10 +146,10 @@ func (m migrationPreview) recoveryParagraph() *answer.Section {
 	}
 	if b.newestVerified.IsOnlyRead() {
 		latest := "The latest is " + age + " old, and was " + backups.OnlyReadText + "."
-		return paragraph(ops.NoSeverity, "Only a backup can undo this. "+latest+m.describeRecoveryGap("backup"))
+		return paragraph(ops.NoSeverity, "Only a backup can undo this. "+latest+m.describeRecoveryGap())
 	}
 	return paragraph(ops.NoSeverity, "Only a backup can undo this. The latest verified one is "+age+" old."+
-		m.describeRecoveryGap("backup"))
+		m.describeRecoveryGap())
 }
 
 // announceBackup promises no test restore, because only the run shows whether a server has room for one. It says so if
@@ -298,11 +168,11 @@ func (b backupRequirement) announceBackup() string {
 }
 
 // describeRecoveryGap returns a sentence to append if the plan destroys data. The application can write until it runs.
-func (m migrationPreview) describeRecoveryGap(recoveryPoint string) string {
-	if len(m.DataLossFindings()) == 0 {
+func (m migrationPreview) describeRecoveryGap() string {
+	if !m.Harms.NeedsBackup() {
 		return ""
 	}
-	return " Affected values written after that " + recoveryPoint + " are lost for good."
+	return " Values written later are lost for good."
 }
 
 // joinRedactedSQL returns the SQL of all files. If there are several, a comment with its name precedes each.
@@ -319,8 +189,8 @@ func (m migrationPreview) joinRedactedSQL() string {
 }
 
 // shortAnswerView is the short form of a plan for somebody who only asks about it.
-func (m migrationPreview) shortAnswerView(details answer.View, asker command.Asker) *answer.View {
-	short := m.shortPlanView(details, asker)
+func (m migrationPreview) shortAnswerView(asker command.Asker) *answer.View {
+	short := m.shortPlanView(asker)
 	count := ops.FormatCount(len(m.steps), "migration")
 	short.Lead = answer.Textf("This is what %s would do on %v.", count, requests.DescribeTarget(m.Target))
 

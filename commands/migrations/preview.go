@@ -76,11 +76,9 @@ type migrationPreview struct {
 
 	waitingSteps   []apply.PreparedStep // see splitWaitingSteps
 	backup         backupRequirement
-	releases       liveReleases
 	usedColumns    []models.Column // by the new code
 	commitEnds     []string        // the last migrations of the commits that wait
 	otherDatabases []otherDatabase
-	liveCode       *liveCodeRisk // code of the live release that may use what the migration drops; nil if there is none
 }
 
 // prepareStepsIfUnchanged finds the files of the plan in a folder that was read again. It fails if a file is missing or has changed.
@@ -120,27 +118,30 @@ func (m migrationPreview) countFindings(level lint.Level) int {
 	return len(m.FindingsOfLevel(level))
 }
 
-// stepSeverity is the severity of the step's worst finding. A file that could not be parsed is at least a warning.
-func (m migrationPreview) stepSeverity(step int) ops.Severity {
-	severity := severityOfFinding(lint.Finding{Level: lint.WorstUnallowedLevel(m.StepFindings(step))})
-	if failed := m.Rehearsal.Failure; failed != nil && failed.Step == step {
-		severity = ops.Critical
+// severity is the verdict of the plan: that of the review, unless the folder or another database gives a worse one.
+func (m migrationPreview) severity() ops.Severity {
+	worst := m.Verdict()
+	if len(m.Status.BranchConflicts()) > 0 {
+		worst = max(worst, ops.Warning)
 	}
-	if m.steps[step].Script.ParseError != "" || len(m.listPrismaWarnings(step)) > 0 {
-		severity = max(severity, ops.Warning)
+	for _, f := range m.checkMerge() {
+		worst = max(worst, f.Level.ToSeverity())
 	}
-	if _, isUnchecked := m.FindUncheckedStatement(step); isUnchecked {
-		severity = max(severity, ops.Unknown)
+	for _, other := range m.otherDatabases {
+		if severity, _ := m.describeRunOn(other); !m.steps[0].Step.Down {
+			worst = max(worst, severity)
+		}
 	}
-	return max(severity, ops.OK)
+	return worst
 }
 
-// listPrismaWarnings returns none for a new database, because Prisma warns of the rows and tables that it has already.
-func (m migrationPreview) listPrismaWarnings(step int) []string {
-	if m.Status.IsNewDatabase() && m.Unchecked.FactsErr == nil && len(m.DataLossFindings()) == 0 {
-		return nil
+// stepSeverity is the level of the worst harm of one file.
+func (m migrationPreview) stepSeverity(step int) ops.Severity {
+	severity := m.Harms.OfFile(m.steps[step].Step.Migration.Name).WorstLevel()
+	if _, isUnchecked := m.FindUncheckedStatement(step); isUnchecked {
+		return max(severity, ops.Unknown)
 	}
-	return m.UncheckedPrismaWarnings(step)
+	return max(severity, ops.OK)
 }
 
 // irreversibleSteps are the names of the migrations that have no down migration.
@@ -152,8 +153,8 @@ func (m migrationPreview) irreversibleSteps() []string {
 // stepsThatOnlyBackupUndoes are the names of the migrations without a down migration, and of those that lose data, which no down migration
 // brings back.
 func (m migrationPreview) stepsThatOnlyBackupUndoes() (names []string) {
-	for i, s := range m.steps {
-		if m.LosesData(i) || !s.Step.Down && !s.Step.Migration.IsReversible() {
+	for _, s := range m.steps {
+		if m.Harms.OfFile(s.Step.Migration.Name).NeedsBackup() || !s.Step.Down && !s.Step.Migration.IsReversible() {
 			names = append(names, s.Step.Migration.Name)
 		}
 	}

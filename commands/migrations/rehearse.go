@@ -12,7 +12,8 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/review/lint"
+	"github.com/dbbot/dbbot/ops/review"
+	"github.com/dbbot/dbbot/ops/review/compare"
 	"github.com/dbbot/dbbot/ops/review/rehearse"
 	"github.com/dbbot/dbbot/ops/sql/script"
 )
@@ -69,7 +70,7 @@ func (m migrationPreview) suggestBaseline() string {
 		_, exists := m.Facts.Tables[m.Facts.KeyOfNewRelation(s.Node.GetCreateStmt().GetRelation())]
 		return !exists
 	})
-	if _, err := m.Status.PlanBaseline(first); err != nil || len(creations) == 0 || lacksTable || m.describeFailureRisk() == "" {
+	if _, err := m.Status.PlanBaseline(first); err != nil || len(creations) == 0 || lacksTable || !m.MayFail() {
 		return ""
 	}
 	return "The database has all tables of " + answer.ShortName(first) + ", but no migration history. If they match that file, type " +
@@ -133,9 +134,6 @@ func (m migrationPreview) rehearsalFailureSection() *answer.Section {
 	}
 	if f.IsOnLiveRows {
 		section.ID, section.Title = "fails_on_real_rows", "Fails on real rows"
-		section.OnlyInFull = slices.ContainsFunc(m.StepFindings(f.Step), func(counted lint.Finding) bool {
-			return counted.Statement == f.Statement && counted.PredictsRefusal()
-		})
 		doubt = "dbbot tried it on a copy of the tables. Correct the rows or the file first."
 	}
 
@@ -156,8 +154,7 @@ func (m migrationPreview) untriedRowsSection() *answer.Section {
 	case trace.IsSlowOnRows:
 		return &answer.Section{
 			ID: "row_rehearsal", Title: rowRehearsalTitle, Severity: ops.Warning,
-			Summary: answer.Textf("dbbot stopped the files after %s on a copy. The real run holds its locks that long, or longer.",
-				ops.Duration(rehearse.MaxTimeOnSmallTables)),
+			Summary: answer.PlainText(review.SlowFilesText),
 		}
 	case m.WillFail():
 		return nil
@@ -218,7 +215,7 @@ func (m migrationPreview) rehearsalLead() string {
 	if !trace.HasRows {
 		lead += " without rows"
 	}
-	if slices.ContainsFunc(m.Findings, lint.Finding.PredictsRefusal) {
+	if m.MayFail() {
 		lead += ", but the real database refuses it"
 	}
 
@@ -296,7 +293,7 @@ func (m migrationPreview) rehearsalNotes() []answer.Text {
 	if c := trace.Comparison; c != nil {
 		notes = append(notes, describeUncheckedStatements(c.Statements))
 		if len(c.UntriedRoles) > 0 {
-			notes = append(notes, "dbbot could not try queries as "+formatRoles(c.UntriedRoles)+".")
+			notes = append(notes, "dbbot could not try queries as "+compare.FormatRoles(c.UntriedRoles)+".")
 		}
 	}
 

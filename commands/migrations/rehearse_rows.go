@@ -197,11 +197,11 @@ func rowAccessFailureSection(report *compare.Report) *answer.Section {
 		return nil
 	}
 
-	group := groupAccessFailures(ops.Filter(report.AccessFailures, func(f compare.AccessFailure) bool { return f.NeedsRows }))
-	group.section = answer.Section{ID: "queries_fail_on_real_rows", Title: "Queries fail on real rows", Severity: group.section.Severity}
-	group.effects = group.effects[:min(len(group.effects), maxEffectsOnCard)] // the full plan does not have the others
-	section, _ := group.toSection()
-	return section
+	needsRows := func(f compare.AccessFailure) bool { return f.NeedsRows }
+	harms := review.ListProbedHarms(ops.Filter(report.AccessFailures, needsRows))
+	section := answer.Section{ID: "queries_fail_on_real_rows", Title: "Queries fail on real rows"}
+	section.Severity = harms.WorstLevel()
+	return fillSection(section, ops.Map(harms[:min(len(harms), maxShownRisks)], describeAccessFailures))
 }
 
 func rowFailureSection(trace rehearse.Trace, step apply.PreparedStep, showsAllKeys bool) answer.Section {
@@ -209,6 +209,7 @@ func rowFailureSection(trace rehearse.Trace, step apply.PreparedStep, showsAllKe
 	where := answer.ShortName(step.Step.Migration.Name) + lineNumberSuffix(f.Line)
 	message := formatServerError(f.Message, f.Code)
 	section := answer.Section{ID: "fails_on_real_rows", Title: "Fails on real rows", Severity: ops.Critical}
+	section.Subject = formatFailureSubject(f.Step, f.Statement)
 	if f.Rows == nil {
 		section.Summary = answer.PlainText(where + ": " + message)
 	} else {

@@ -77,7 +77,7 @@ func (m migrationChange) planAndRehearseMigration(ctx context.Context, wanted wa
 		return command.PlannedChange[MigrationPlan]{}, err
 	}
 	view := a.planView()
-	view.Short = a.shortPlanView(view, command.UnrestrictedAsker)
+	view.Short = a.shortPlanView(command.UnrestrictedAsker)
 	view.Buttons = a.endLockHolderButtons(command.UnrestrictedAsker)
 	if commit := commitLink(a.Set.Commit); commit != nil {
 		view.Commit = commit[0]
@@ -87,7 +87,7 @@ func (m migrationChange) planAndRehearseMigration(ctx context.Context, wanted wa
 	}
 
 	return command.PlannedChange[MigrationPlan]{
-		Plan: a.buildPlan(), View: view, DatabaseIdentity: a.server.Identity(), Severe: a.isSevere(),
+		Plan: a.buildPlan(), View: view, DatabaseIdentity: a.server.Identity(), Severe: a.Harms.NeedsMoreApprovals(),
 	}, nil
 }
 

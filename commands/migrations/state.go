@@ -18,7 +18,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrator"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/review"
-	"github.com/dbbot/dbbot/ops/review/lint"
+	"github.com/dbbot/dbbot/ops/review/harm"
 )
 
 // folderTimeout limits the reading of a folder on this machine, which may be on a slow network disk. A repository has a
@@ -294,13 +294,13 @@ func (t Tools) PendingAccessFindings(ctx context.Context, s DatabaseMigrations) 
 			Summary: strings.TrimSuffix(answer.ErrorText(err), "."),
 		}}
 	}
-	changes := ops.Filter(result.Findings, lint.Finding.ChangesAccess)
+	changes := result.Harms.OfKind(harm.ChangesAccess)
 	if len(changes) == 0 {
 		return nil
 	}
-	worst := slices.MaxFunc(changes, func(a, b lint.Finding) int { return int(severityOfFinding(a) - severityOfFinding(b)) })
+	worst := slices.MaxFunc(changes, func(a, b harm.Harm) int { return cmp.Compare(a.Level, b.Level) }).Finding
 	f := ops.Finding{
-		Topic: accessTopic, Severity: severityOfFinding(worst),
+		Topic: accessTopic, Severity: worst.Level.ToSeverity(),
 		Summary: strings.TrimSuffix(worst.Message, "."), Why: worst.Why,
 	}
 	if len(changes) > 1 {
@@ -308,10 +308,6 @@ func (t Tools) PendingAccessFindings(ctx context.Context, s DatabaseMigrations) 
 	}
 	command.SetFixCall(&f, command.MigratePlanInfo.DatabaseCall(s.Target.Database))
 	return []ops.Finding{f}
-}
-
-func severityOfFinding(f lint.Finding) ops.Severity {
-	return map[lint.Level]ops.Severity{lint.Severe: ops.Critical, lint.Warning: ops.Warning}[f.Level]
 }
 
 // unrunnableSection lists the pending files that cannot be run, each with the reason that migrate plan gives. It is nil if all

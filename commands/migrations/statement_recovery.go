@@ -12,7 +12,7 @@ import (
 // result is zero for all other statements.
 func (t Tools) PlanStatementRecovery(ctx context.Context, review *StatementReview, risk ops.Risk) (RecoveryPlan, error) {
 	p := &review.preview
-	if len(p.DataLossFindings()) == 0 {
+	if !p.Harms.NeedsBackup() {
 		return RecoveryPlan{}, nil
 	}
 

@@ -10,7 +10,6 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
-	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
@@ -49,9 +48,9 @@ func ReviewStatement(
 
 	preview := migrationPreview{DatabaseMigrations: DatabaseMigrations{Target: target, server: server}, steps: steps, Result: result}
 	if step.Script.Statements[0].Kind() == script.KindRows { // no data is lost, because dbbot stores the old rows
-		preview.Findings = slices.DeleteFunc(preview.Findings, func(f lint.Finding) bool {
+		preview.ReplaceFindings(slices.DeleteFunc(preview.Findings, func(f lint.Finding) bool {
 			return f.LosesData || f.Rule == lint.SideEffectsRule // the card of a statement has its own list of triggers
-		})
+		}))
 	}
 	for _, f := range preview.Findings {
 		if f.PredictsRefusal() && (f.Rule == "lacks-right" || f.Rule == "does-not-fit") { // no earlier statement can change that
@@ -76,12 +75,13 @@ func (s *StatementReview) AddRowLocks(rows int64) {
 			Why:     "To avoid that, change fewer rows at a time.",
 		})
 	}
+	m.ReplaceFindings(m.Findings)
 }
 
 func (s StatementReview) Severity() ops.Severity { return s.preview.severity() }
 
 // IsSevere reports whether the statement needs the approvals of a critical change.
-func (s StatementReview) IsSevere() bool { return s.preview.isSevere() }
+func (s StatementReview) IsSevere() bool { return s.preview.Harms.NeedsMoreApprovals() }
 
 // FormatTitle says what the statement will change. It returns fallback if dbbot has no words for the change.
 func (s StatementReview) FormatTitle(fallback string) string {
@@ -99,13 +99,7 @@ func (s StatementReview) AddToCard(view *answer.View, sql string) {
 	}
 	view.AddCode("What runs", sql)
 
-	view.Short.Harm = s.preview.summarizeHarm()
 	view.Short.AddWithSeverity(s.preview.harmParagraphs(command.UnrestrictedAsker)...)
-	for _, section := range s.preview.effectSections() {
-		if section != nil {
-			view.Short.AddWithSeverity(requests.AsParagraph(*section))
-		}
-	}
 	view.Short.AddWithSeverity(recovery)
 	addReadableSQL(view.Short, sql)
 	view.Short.AddSections(s.preview.untriedRowsParagraph())

@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/review"
+	"github.com/dbbot/dbbot/ops/review/harm"
 	"github.com/dbbot/dbbot/ops/review/lint"
 	"github.com/dbbot/dbbot/ops/review/summary"
 	"github.com/dbbot/dbbot/ops/sql/script"
@@ -29,18 +30,15 @@ func formatPlanTitle(steps []apply.PreparedStep, result review.Result) string {
 
 // listWorstStatements returns the statements that cause the worst warnings.
 func listWorstStatements(steps []apply.PreparedStep, result review.Result) (statements []script.Statement) {
-	worst := lint.WorstUnallowedLevel(result.Findings)
-	if worst == lint.Note {
-		return nil
-	}
+	var harms harm.List = ops.Filter(result.Harms.WithRepeats().ListWarnings(), func(h harm.Harm) bool {
+		f := h.Finding
+		return f.Statement >= 0 && f.Statement < len(steps[f.Step].Script.Statements) && !isAllowed(f)
+	})
 
-	for _, f := range result.Findings {
+	worst := harms.WorstLevel()
+	for _, h := range ops.Filter(harms, func(h harm.Harm) bool { return h.Level == worst }) {
+		f := h.Finding
 		file, cause := steps[f.Step].Script, f.Statement
-		hasStatement := cause >= 0 && cause < len(file.Statements)
-		if !hasStatement || f.Level != worst || isAllowed(f) {
-			continue
-		}
-
 		if warnsOfLock(f) && f.Step < len(result.WorkByStep) { // a quick statement keeps its lock until the commit
 			cause += findSlowestWork(result.WorkByStep[f.Step][cause:file.AtomicGroupEnd(cause)])
 		}

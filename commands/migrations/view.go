@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/policy"
+	"github.com/dbbot/dbbot/ops/review/harm"
 	"github.com/dbbot/dbbot/ops/review/lint"
 	"github.com/dbbot/dbbot/ops/review/lint/locking"
 	"github.com/dbbot/dbbot/ops/sql/script"
@@ -55,7 +56,7 @@ func (m migrationPreview) planView() answer.View {
 	view.NotChecked = m.listMissingEvidence()
 	view.AddSections(m.changedFilesSection())
 	view.AddSections(m.rehearsalFailureSection(), m.dataLossSection(), m.branchConflictSection(), m.riskSection())
-	view.AddSections(m.renameSection(), m.liveCode.toSection())
+	view.AddSections(m.renameSection(), m.liveCodeSection())
 	view.AddSections(m.effectSections()...)
 	view.AddSections(m.comparisonSections()...)
 	view.AddSections(m.untriedRowsSection(), m.waitingStepsSection(), m.otherDatabasesSection())
@@ -97,12 +98,7 @@ func (m migrationPreview) title() string {
 }
 
 func (m migrationPreview) summarizeRisks() string {
-	sentences := []string{m.lockHolderWarning(), ops.FormatCount(len(m.steps), "migration") + "."}
-	if len(m.DataLossFindings()) > 0 {
-		_, headline := m.judgeDataLoss()
-		sentences = append(sentences, headline)
-	}
-
+	sentences := []string{m.lockHolderWarning(), ops.FormatCount(len(m.steps), "migration") + ".", m.describeCertaintyOfLoss()}
 	sentences = append(sentences, m.summarizeLinterWarnings(), m.rehearsalLead(), m.describeGapsOfRehearsal())
 	if irreversible := m.irreversibleSteps(); len(irreversible) > 0 {
 		sentences = append(sentences, "No down migration: "+answer.JoinNames(irreversible)+".")
@@ -129,23 +125,19 @@ func (m migrationPreview) summarizeLinterWarnings() string {
 
 // dataLossSection lists the statements that lose data. It is nil if there are none.
 func (m migrationPreview) dataLossSection() *answer.Section {
-	losses := m.DataLossFindings()
+	losses := m.Harms.OfKind(harm.LosesData)
 	if len(losses) == 0 {
 		return nil
 	}
 
-	severity, _ := m.judgeDataLoss()
 	section := &answer.Section{
-		ID: "data_loss", Title: "Data loss", Severity: severity,
+		ID: "data_loss", Title: "Data loss", Severity: m.severity(),
 		Summary: answer.PlainText(ops.FormatCount(len(losses), "statement")),
 	}
 
-	for _, f := range losses {
-		section.Lines = append(section.Lines, answer.Text{
-			{Kind: answer.Strong, Text: answer.ShortName(m.steps[f.Step].Step.Migration.Name)},
-			{Text: lineNumberSuffix(f.Line) + ": "},
-			{Text: f.Message},
-		})
+	for _, h := range losses {
+		name, line := answer.StrongSpan(answer.ShortName(h.File)), lineNumberSuffix(h.Finding.Line)
+		section.Lines = append(section.Lines, answer.Textf("%v%s: %s", name, line, h.Finding.Message))
 	}
 
 	section.Lines = answer.TruncateLines(maxShownLosses, section.Lines, "… %d more")
@@ -155,58 +147,29 @@ func (m migrationPreview) dataLossSection() *answer.Section {
 // maxShownRisks is how many of the linter's warnings are shown before the files.
 const maxShownRisks = 5
 
-// listRisks returns the different findings of a level that have no section of their own.
-func (m migrationPreview) listRisks(level lint.Level) []lint.Finding {
-	isListed := map[string]bool{}
-	return mergeSimilarFindings(ops.Filter(m.FindingsOfLevel(level), func(f lint.Finding) bool {
-		failure := m.Rehearsal.Failure
-		repeatsFailure := f.Rule == "not-understood" && failure != nil && failure.Step == f.Step
-		isNew := !f.LosesData && !hasEffectSection(f) && !repeatsFailure && !isListed[f.Message]
-		isListed[f.Message] = isListed[f.Message] || isNew
-		return isNew
-	}))
-}
-
-// mergeSimilarFindings writes one finding for all that differ only in their objects. The section of their file still has each.
-func mergeSimilarFindings(findings []lint.Finding) (merged []lint.Finding) {
-	positions := map[string]int{}
-	for _, f := range findings {
-		position, hasSimilar := positions[f.Plural.Opening]
-		if !hasSimilar || f.Plural.Opening == "" {
-			positions[f.Plural.Opening], merged = len(merged), append(merged, f)
-			continue
-		}
-
-		first := &merged[position]
-		newNames := ops.Filter(f.Plural.Names, func(name string) bool { return !slices.Contains(first.Plural.Names, name) })
-		names := slices.Concat(first.Plural.Names, newNames)
-		first.Plural.Names = names
-		first.Message, first.Why = f.Plural.Opening+" "+ops.JoinNames(names, len(names))+".", f.Plural.Why
-	}
-	return merged
-}
-
-// riskSection lists the linter's warnings of all files, the severe ones first. It is nil if there are none.
+// riskSection lists the linter's warnings that have no section of their own, the worst first. It may be nil.
 func (m migrationPreview) riskSection() *answer.Section {
-	risks := append(m.listRisks(lint.Severe), m.listRisks(lint.Warning)...)
+	warnings := m.Harms.OfDetector(harm.Linter).ListWarnings()
+	risks := joinSimilarHarms(ops.Filter(warnings, func(h harm.Harm) bool {
+		return h.Kind != harm.LosesData && !hasEffectSection(h.Finding)
+	}))
 	if len(risks) == 0 {
 		return nil
 	}
 
-	lines := ops.Map(risks, func(f lint.Finding) answer.Text { return answer.PlainText(f.Message + m.describeDuration(f)) })
-	section := &answer.Section{ID: "risks", Title: "Risks", Severity: ops.Warning}
-	section.Lines = answer.TruncateLines(maxShownRisks, lines, "and %d more, in their files")
-	if m.countFindings(lint.Severe) > 0 {
-		section.Severity = ops.Critical
-	}
-	return section
+	answer.SortWorstFirst(risks, func(h harm.Harm) ops.Severity { return h.Level })
+	lines := ops.Map(risks, func(h harm.Harm) answer.Text {
+		return answer.PlainText(h.Finding.Message + m.describeDuration(h.Finding))
+	})
+	lines = answer.TruncateLines(maxShownRisks, lines, "and %d more, in their files")
+	return &answer.Section{ID: "risks", Title: "Risks", Severity: warnings.WorstLevel(), Lines: lines}
 }
 
 // stepSection shows how a step runs, who waits for it, and what the linter found.
 func (m migrationPreview) stepSection(i int, s apply.PreparedStep) answer.Section {
 	section := answer.Section{
 		ID: "migration", Title: s.Step.Migration.Name, Severity: m.stepSeverity(i),
-		Summary: answer.PlainText(m.describeRunMode(i, s)), OnlyInFull: true,
+		Summary: answer.PlainText(m.describeRunMode(s)), OnlyInFull: true,
 	}
 
 	if s.Script.ParseError != "" {
@@ -231,7 +194,7 @@ func (m migrationPreview) describeHalfBuiltIndexes(s apply.PreparedStep) []answe
 	})
 }
 
-func (m migrationPreview) describeRunMode(step int, s apply.PreparedStep) string {
+func (m migrationPreview) describeRunMode(s apply.PreparedStep) string {
 	description := ops.FormatCount(len(s.Script.Statements), "statement")
 	switch {
 	case s.Step.Resume:
@@ -248,7 +211,7 @@ func (m migrationPreview) describeRunMode(step int, s apply.PreparedStep) string
 		description += ", in the file's own transactions"
 	}
 
-	canBeUndone := !s.Step.Down && s.Step.Migration.IsReversible() && !m.LosesData(step)
+	canBeUndone := !s.Step.Down && s.Step.Migration.IsReversible() && !m.Harms.OfFile(s.Step.Migration.Name).NeedsBackup()
 	if canBeUndone {
 		description += "; can be undone"
 	}

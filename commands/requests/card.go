@@ -38,17 +38,17 @@ func CardView(r approval.Request, facts CardFacts) answer.View {
 }
 
 // OfferView is the card of a request for merged migrations that nobody has made yet. whoDecides says what follows the
-// request.
+// request, and may be nil.
 func OfferView(draft approval.Request, whoDecides answer.Text) answer.View {
 	draft.State = approval.Pending
 	views := parseStoredViews(draft)
 	plan, _ := answer.TruncateForMessage(command.WithoutButtons(views.shortPlan()))
 
 	card := plan
-	card.Title, card.Harm = "Merged: "+card.Title, nil
+	card.Title = "Merged: " + card.Title
 	card.Lead = answer.Textf("This has not run on %v yet.", DescribeTarget(draft.Target))
 	card.AddParagraph(ops.NoSeverity, whoDecides)
-	repeatHarm(&card, plan, nil)
+	moveHarmsToEnd(&card, plan, nil)
 	keepOneColour(&card)
 
 	style := ChooseButtonStyle(JudgeRequest(draft, CardFacts{}))
@@ -209,7 +209,7 @@ func (s storedViews) buildOpenCard(facts CardFacts) answer.View {
 	}
 
 	if r.State == approval.Pending && runsSQL(r) {
-		repeatHarm(card, plan, facts.Rehearsal)
+		moveHarmsToEnd(card, plan, facts.Rehearsal)
 		keepOneColour(card)
 	}
 
@@ -242,6 +242,11 @@ func addPlan(card *answer.View, plan answer.View, rehearsal *answer.Section) {
 		card.AddSections(AsParagraph(*rehearsal))
 		isGoodNews := func(p answer.Part) bool { return severityOf(p.Section) == ops.OK && !hasButtons(p) }
 		plan.Parts = slices.DeleteFunc(slices.Clone(plan.Parts), isGoodNews)
+
+		isSameHarm := func(p answer.Part) bool { return p.Section != nil && p.Section.Subject == rehearsal.Subject }
+		if rehearsal.Subject != "" && len(ops.Filter(plan.Parts, isSameHarm)) == 1 { // it shows only the first error
+			plan.Parts = slices.DeleteFunc(plan.Parts, isSameHarm)
+		}
 	}
 
 	card.AddParagraph(ops.NoSeverity, plan.Lead)

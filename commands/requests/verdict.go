@@ -9,7 +9,7 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 )
 
-// A card has one verdict. Its colour, its last paragraph and the style of its first button follow from it.
+// A card has one verdict. Its colour, its order and the style of its first button follow from it.
 
 // JudgeRequest returns the verdict of a request's card. A command that can lose data is always critical.
 func JudgeRequest(r approval.Request, facts CardFacts) ops.Severity {
@@ -36,7 +36,7 @@ func ChooseButtonStyle(verdict ops.Severity) answer.ButtonStyle {
 	return answer.Primary
 }
 
-// runsSQL reports whether the card has SQL between its warnings and its buttons.
+// runsSQL reports whether the card has SQL, which would stand between its warnings and its buttons.
 func runsSQL(r approval.Request) bool {
 	return command.EffectOf(r) == command.RunsMigrations || r.Command == command.RunInfo.Path
 }
@@ -65,30 +65,15 @@ func keepOneColour(card *answer.View) {
 	}
 }
 
-// repeatHarm ends a harmful card with its harm, because a phone shows the end of a message. The plan has a sentence
-// for that, which does not know later results. Older versions stored none. rehearsal may be nil.
-func repeatHarm(card *answer.View, plan answer.View, rehearsal *answer.Section) {
-	worst := findWorstSection(card.Parts)
-	severity := max(severityOf(worst), severityOf(plan.Harm))
+// moveHarmsToEnd puts the warnings of a harmful card and their advice above its buttons, because a phone shows the end
+// of a message. A plan has them before its SQL. rehearsal may be nil.
+func moveHarmsToEnd(card *answer.View, plan answer.View, rehearsal *answer.Section) {
+	first := slices.IndexFunc(card.Parts, func(p answer.Part) bool { return severityOf(p.Section) >= ops.Warning })
 	isHarmful := max(plan.Severity, severityOf(rehearsal)) >= ops.Warning // an earlier failure alone is no harm
-	if !isHarmful || severity < ops.Warning {
+	if !isHarmful || first < 0 {
 		return
 	}
 
-	var lines []answer.Text
-	if plan.Harm != nil {
-		lines = append(lines, plan.Harm.Summary)
-	}
-	if severityOf(plan.Harm) < severity || severityOf(rehearsal) == severity {
-		lines = append(lines, describeFirstLine(*worst))
-	}
-	card.AddParagraph(severity, lines...)
-}
-
-// describeFirstLine also has the first line below a title that stands alone.
-func describeFirstLine(s answer.Section) answer.Text {
-	if len(s.Summary) == 0 && len(s.Lines) > 0 {
-		s.Summary = s.Lines[0]
-	}
-	return AsParagraph(s).Summary
+	count := max(1, slices.IndexFunc(card.Parts[first:], func(p answer.Part) bool { return p.Code != nil }))
+	card.Parts = slices.Concat(card.Parts[:first], card.Parts[first+count:], card.Parts[first:first+count])
 }

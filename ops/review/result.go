@@ -1,10 +1,14 @@
 package review
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/review/access"
+	"github.com/dbbot/dbbot/ops/review/compare"
+	"github.com/dbbot/dbbot/ops/review/harm"
 	"github.com/dbbot/dbbot/ops/review/lint"
 	"github.com/dbbot/dbbot/ops/review/lint/breaking"
 	"github.com/dbbot/dbbot/ops/review/lint/locking"
@@ -14,55 +18,99 @@ import (
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
-// Result is plain data. Its methods only select from it.
+// Result says what the files will do. Decisions and cards read Harms and Unchecked, and the full plan also shows the
+// Evidence. The zero value means that nothing was checked.
 type Result struct {
-	Findings []lint.Finding // in the order of the files, with those that a comment allows
-	Evidence
+	Harms     harm.List
 	Unchecked Unchecked
+	Evidence
 }
 
+// Evidence is what the detectors have found.
 type Evidence struct {
+	Findings    []lint.Finding         // in the order of the files, with notes and those that a comment allows
 	TracedSteps []lint.ParsedStep      // with the locks that the rehearsal observed
 	Rehearsal   rehearse.Trace         // zero if none was begun; otherwise it says itself what it has not tried
 	Facts       schema.Facts           // of the real database
 	WorkByStep  [][]lint.StatementWork // the work of each statement, after the statements before it
+
+	BreakingChanges               []breaking.Change       // see findBreakingChanges
+	LiveFailures, EarlierFailures []compare.LiveStatement // see LiveCode
+
+	LiveCode      LiveCode
+	isNewDatabase bool
 }
 
 // Unchecked says why evidence is missing.
 type Unchecked struct {
 	DistrustReason    string // why no database got the SQL
 	NoRehearsalReason string // why no rehearsal was begun
+	IncompleteReason  string // what a rehearsal has not tried, although the files affect it
 	FactsErr          error  // why the sizes and the use of the tables are unknown
 }
 
-// WillFail needs an answer of PostgreSQL: a rehearsal, or counted rows.
-func (r Result) WillFail() bool {
-	hasConflictingRows := func(f lint.Finding) bool {
-		return f.PredictsRefusal() && (f.Rule == "rows-in-the-way" || f.IsConfirmed)
+// Verdict returns the level of the worst harm. It is not OK if expected evidence is missing.
+func (r Result) Verdict() ops.Severity {
+	worst := max(ops.OK, r.Harms.WorstLevel())
+	if r.Unchecked.FactsErr != nil {
+		return max(worst, ops.Warning)
 	}
-	f := r.Rehearsal.Failure
-	return f != nil && (f.Certain || f.IsOnLiveRows) || slices.ContainsFunc(r.Findings, hasConflictingRows)
+
+	isIncomplete := len(r.TracedSteps) == 0 || r.Unchecked.IncompleteReason != ""
+	for step := range r.TracedSteps {
+		_, isUnchecked := r.FindUncheckedStatement(step)
+		isIncomplete = isIncomplete || isUnchecked
+	}
+	if isIncomplete {
+		return max(worst, ops.Unknown)
+	}
+	return worst
 }
 
-// MayFail includes the linter's predictions, and failures that the scratch database may have caused.
+// ReplaceFindings lists the harms again, for a caller that knows more than the linter.
+func (r *Result) ReplaceFindings(findings []lint.Finding) {
+	r.Findings = findings
+	r.Harms = r.listHarms()
+}
+
+// WillFail reports whether PostgreSQL has shown that the files fail, in a rehearsal or by counted rows.
+func (r Result) WillFail() bool {
+	return slices.ContainsFunc(r.Harms.OfKind(harm.Fails), func(h harm.Harm) bool { return h.Evidence == harm.Observed })
+}
+
+// MayFail also counts the linter's predictions, and failures that the scratch database may have caused.
 func (r Result) MayFail() bool {
-	return r.Rehearsal.Failure != nil || slices.ContainsFunc(r.Findings, lint.Finding.PredictsRefusal)
+	isRefused := func(h harm.Harm) bool { return h.Detector == harm.Rehearsal || h.Finding.PredictsRefusal() }
+	return slices.ContainsFunc(r.Harms.OfKind(harm.Fails).WithRepeats(), isRefused)
 }
 
-// FindBreakingChanges returns the changes that can break older code. It ignores down migrations.
-func (r Result) FindBreakingChanges() []breaking.Change {
+// HasFailedInUse reports whether the rehearsal has shown harm to statements that PostgreSQL can still plan.
+func (r Result) HasFailedInUse() bool {
+	changesRows := r.Rehearsal.Comparison != nil && len(r.Rehearsal.Comparison.RowChanges) > 0
+	return slices.ContainsFunc(r.Harms.ListWarnings(), func(h harm.Harm) bool {
+		breaksCalls := h.Kind == harm.BreaksQueries || h.Finding.Rule == "function-dropped"
+		return breaksCalls || h.Kind == harm.ChangesAccess && changesRows
+	})
+}
+
+// findBreakingChanges returns the changes that break older code if it uses their objects. It ignores down migrations,
+// and what still works in the rehearsal.
+func (r Result) findBreakingChanges() []breaking.Change {
 	up := ops.Filter(r.TracedSteps, func(s lint.ParsedStep) bool { return !s.Step.Down })
 	changes, _ := breaking.FindChanges(ops.Map(up, func(s lint.ParsedStep) breaking.AppliedFile {
 		return breaking.AppliedFile{Name: s.Step.Migration.Name, SQL: s.Step.File().SQL}
 	}))
-	return changes
+	return ops.Filter(changes, func(c breaking.Change) bool {
+		report := r.Rehearsal.Comparison
+		return c.BreaksOlderCode() && (report == nil || !report.StillWorks(c.Table, c.Name))
+	})
 }
 
 // HasPassedRehearsal reports whether all statements of all files succeeded in a rehearsal.
 func (r Result) HasPassedRehearsal() bool {
 	trace := r.Rehearsal
 	wasFileSkipped := slices.ContainsFunc(trace.Steps, func(s rehearse.Step) bool { return s.RefusalReason != "" })
-	isIncomplete := trace.StopReason != "" || len(trace.Steps) < len(r.TracedSteps)
+	isIncomplete := trace.StopReason != "" || len(trace.Steps) < max(1, len(r.TracedSteps))
 	return trace.Failure == nil && !isIncomplete && !wasFileSkipped
 }
 
@@ -110,20 +158,12 @@ func (r Result) StepFindings(step int) []lint.Finding {
 	return ops.Filter(r.Findings, func(f lint.Finding) bool { return f.Step == step })
 }
 
-func (r Result) LosesData(step int) bool {
-	return slices.ContainsFunc(r.Findings, func(f lint.Finding) bool { return f.Step == step && f.LosesData })
-}
-
-func (r Result) DataLossFindings() []lint.Finding {
-	return ops.Filter(r.Findings, func(f lint.Finding) bool { return f.LosesData })
-}
-
 // prismaRowWarnings are the beginnings of Prisma's warnings that existing rows may break a statement.
 var prismaRowWarnings = []string{"A unique constraint covering ", "Made the column ", "Added the required column "}
 
-// UncheckedPrismaWarnings omits the warnings about existing rows if the linter has looked at these rows. It cannot do so
-// for a fork, or after statements that run other code.
-func (r Result) UncheckedPrismaWarnings(step int) []string {
+// listUncheckedPrismaWarnings omits the warnings about existing rows if the linter has looked at these rows. It cannot
+// do so for a fork, or after statements that run other code.
+func (r Result) listUncheckedPrismaWarnings(step int) []string {
 	warnings := r.TracedSteps[step].Script.PrismaWarnings
 	runsUnknownCode := func(s lint.ParsedStep) bool {
 		return slices.ContainsFunc(s.Script.Statements, schema.RunsUnknownCode)
@@ -136,4 +176,37 @@ func (r Result) UncheckedPrismaWarnings(step int) []string {
 	return ops.Filter(warnings, func(warning string) bool {
 		return !slices.ContainsFunc(prismaRowWarnings, func(prefix string) bool { return strings.HasPrefix(warning, prefix) })
 	})
+}
+
+// explainIncompleteRehearsal says what the rehearsal has not tried although the migrations affect it, or returns "".
+func (r Result) explainIncompleteRehearsal() string {
+	trace := r.Rehearsal
+	reason := cmp.Or(r.Unchecked.DistrustReason, trace.StopReason, trace.UncomparedReason)
+	changesPolicy := func(f lint.Finding) bool { return f.Effect == access.ChangedPolicy }
+	skipped := slices.IndexFunc(trace.Steps, func(s rehearse.Step) bool { return s.RefusalReason != "" })
+	switch {
+	case trace.RefusalReason != "":
+		return trace.RefusalReason
+	case reason == "" && skipped >= 0 && skipped < len(r.TracedSteps):
+		name := ops.PrintableName(r.TracedSteps[skipped].Step.Migration.Name)
+		return name + " was not rehearsed. " + trace.Steps[skipped].RefusalReason
+	case trace.Comparison == nil:
+		return reason
+	case slices.ContainsFunc(r.Findings, changesPolicy) && len(trace.Comparison.UntriedRoles) > 0:
+		return "dbbot could not try the policies as " + compare.FormatRoles(trace.Comparison.UntriedRoles) + "."
+	case len(trace.Comparison.MissingObjects) > 0:
+		return describeMissingObjects(trace.Comparison.MissingObjects)
+	case len(trace.Comparison.UntriedCode) > 0 && !r.HasFailedInUse():
+		return "dbbot could not try " + ops.JoinNames(trace.Comparison.UntriedCode, len(trace.Comparison.UntriedCode)) +
+			". The code is too slow, writes too much, or cannot be read."
+	}
+	return reason
+}
+
+func describeMissingObjects(objects []string) string {
+	missing := objects[0]
+	if len(objects) > 1 {
+		missing += " and " + ops.FormatCount(len(objects)-1, "other object")
+	}
+	return "The copy lacks " + missing + ", so dbbot could not try all code that this change affects."
 }

@@ -1,7 +1,7 @@
 // Package review answers one question: what will these files do to this database? Run is its only entry. The card, the
-// plan, the comment on a pull request and MCP present its Result. Read review.go first, then result.go.
+// plan, the comment on a pull request and MCP present its Result. Read review.go first, then harms.go.
 //
-// Run has three steps:
+// Run has four steps:
 //
 //  1. It runs the files in a scratch database with the real schema, and traces each statement (rehearse). It examines that
 //     database before and after them, plans the application's statements there (compare), and uses made-up rows as
@@ -9,8 +9,9 @@
 //  2. It reads the size and use of the real tables that the files name or lock, and counts conflicting rows (livefacts).
 //  3. It judges the statements by these facts and traces (lint), and finds out who gains or loses access (access). Where
 //     PostgreSQL has shown nothing, the rules predict it.
+//  4. It converts all results to harms, and merges those that are the same (harm).
 //
-// The Result has the findings, their evidence, and what was not checked. The real database is only read, and SQL that is
+// The Result has the harms, their evidence, and what was not checked. The real database is only read, and SQL that is
 // not trusted reaches no database. Package summary names the changes for a title. The rehearsal on all rows takes minutes,
 // so it is no part of Run.
 package review
@@ -58,14 +59,36 @@ type Request struct {
 	EarlierSteps []migrate.Step
 	Tool         migrate.Tool
 
+	// ReadLiveCode is called after the rehearsal, so that the caller can ask its hosts meanwhile. It may be nil.
+	ReadLiveCode func() LiveCode
+
+	IsNewDatabase  bool   // it has neither migrations nor tables
 	CanRehearse    bool   // a rehearsal is configured
 	IsReaderOnly   bool   // the asker may not request these steps
 	DistrustReason string // a sentence, unless the files come from somebody who can push
 }
 
-// Run returns an error only if the database does not answer, or would refuse every migration.
+// Run reviews the files. It returns an error only if the database does not answer, or would refuse every migration.
 func Run(ctx context.Context, request Request) (Result, error) {
-	r := Result{Evidence: Evidence{TracedSteps: ToParsedSteps(request.Steps)}}
+	r, err := collectEvidence(ctx, request)
+	if err != nil {
+		return Result{}, err
+	}
+
+	if request.ReadLiveCode != nil {
+		r.LiveCode = request.ReadLiveCode()
+	}
+	if report := r.Rehearsal.Comparison; report != nil {
+		r.LiveFailures, r.EarlierFailures = r.splitStatements(report.Statements.Failing)
+	}
+	r.BreakingChanges = r.findBreakingChanges()
+	r.Harms = r.listHarms()
+	r.Unchecked.IncompleteReason = r.explainIncompleteRehearsal()
+	return r, nil
+}
+
+func collectEvidence(ctx context.Context, request Request) (Result, error) {
+	r := Result{Evidence: Evidence{TracedSteps: ToParsedSteps(request.Steps), isNewDatabase: request.IsNewDatabase}}
 	r.Unchecked.DistrustReason = request.DistrustReason
 	if request.Database == nil {
 		r.Facts = schema.FolderFacts(request.Tool == migrate.Supabase)

@@ -9,6 +9,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/review/compare"
 	"github.com/dbbot/dbbot/ops/review/lint"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/review/rehearse"
@@ -16,13 +17,14 @@ import (
 
 // fakeDatabase records which calls got SQL.
 type fakeDatabase struct {
+	report       *compare.Report
 	factsErr     error
 	callsWithSQL []string
 }
 
 func (f *fakeDatabase) Rehearse(_ context.Context, steps []lint.ParsedStep, _ Origin) rehearse.Trace {
 	f.callsWithSQL = append(f.callsWithSQL, "Rehearse")
-	return rehearse.Trace{Steps: make([]rehearse.Step, len(steps))}
+	return rehearse.Trace{Steps: make([]rehearse.Step, len(steps)), Comparison: f.report}
 }
 
 func (f *fakeDatabase) ReadFacts(_ context.Context, _ []string, steps []lint.ParsedStep) (schema.Facts, error) {
@@ -33,7 +35,11 @@ func (f *fakeDatabase) ReadFacts(_ context.Context, _ []string, steps []lint.Par
 }
 
 func dropOrders(isResumed bool) []apply.PreparedStep {
-	file := &migrate.File{Path: "1_drop.up.sql", SQL: []byte("DROP TABLE orders;")}
+	return parseFile("DROP TABLE orders;", isResumed)
+}
+
+func parseFile(sql string, isResumed bool) []apply.PreparedStep {
+	file := &migrate.File{Path: "1_drop.up.sql", SQL: []byte(sql)}
 	return apply.ParseSteps([]migrate.Step{{Migration: migrate.Migration{Name: "1_drop", Up: file}, Resume: isResumed}})
 }
 
@@ -53,7 +59,7 @@ func TestSQLReachesDatabaseOnlyAsFarAsRequestAllows(t *testing.T) {
 		database := &fakeDatabase{}
 		tt.request.Database = database
 		got, err := Run(t.Context(), tt.request)
-		if err != nil || !slices.Equal(database.callsWithSQL, tt.wantCalls) || !got.LosesData(0) {
+		if err != nil || !slices.Equal(database.callsWithSQL, tt.wantCalls) || !got.Harms.NeedsBackup() {
 			t.Errorf("%s: calls = %q, findings = %+v, %v, want %q and lost data", name, database.callsWithSQL, got.Findings, err, tt.wantCalls)
 		}
 		if (got.Unchecked.NoRehearsalReason != "") != tt.wantReason || got.HasPassedRehearsal() != (name == "rehearsed") {

@@ -41,15 +41,16 @@ func formatPlan(view answer.View, showsDetails bool) string {
 
 // explainPlanVerdict returns the sentences that follow the verdict.
 func explainPlanVerdict(verdict ops.Severity, plan answer.View) string {
-	switch harm := plan.Harm; {
+	causesVerdict := func(p answer.Part) bool { return p.Section != nil && p.Section.Severity == verdict }
+	switch harm, isFound := ops.Find(plan.Parts, causesVerdict); {
 	case verdict == ops.NoSeverity && plan.NotChecked.Rehearsal != "":
 		return "none. The files were not tried, and no live statement was checked. " + plan.NotChecked.Rehearsal
 	case verdict == ops.OK:
 		return "dbbot found no harm in what it could check."
 	case verdict == ops.Unknown:
 		return "dbbot could not check everything. Check the rest before you apply this."
-	case harm != nil && harm.Severity == verdict:
-		return harm.Summary.String()
+	case isFound && verdict >= ops.Warning:
+		return harm.Section.Summary.String()
 	}
 	return "Read the findings above before you apply this."
 }

@@ -51,10 +51,10 @@ func TestPlanOfTrialHasSQLOnceAndEndsWithVerdict(t *testing.T) {
 func TestVerdictOfTrialNamesTheHarm(t *testing.T) {
 	t.Parallel()
 	view := answer.View{Title: "Up to 2", Severity: ops.Critical, Short: answer.NewShort(ops.Critical, "Drop notes")}
-	view.Short.Harm = answer.Paragraph(ops.Critical, answer.PlainText("This destroys data in notes."))
+	harm := view.Short.AddParagraph(ops.Critical, answer.PlainText("This destroys data in notes."))
 	expectEnding(t, formatPlan(view, false), "critical. This destroys data in notes.")
 
-	view.Short.Harm.Severity = ops.Warning
+	harm.Severity = ops.Warning
 	expectEnding(t, formatPlan(view, false), "critical. Read the findings above")
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgerrcode"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/review/access"
 	"github.com/dbbot/dbbot/ops/review/probe"
@@ -24,6 +25,14 @@ type AccessFailure struct {
 
 // IsOutage is false for a missing privilege, which may be intended.
 func (a AccessFailure) IsOutage() bool { return a.Error.Code != pgerrcode.InsufficientPrivilege }
+
+// FormatRoles names roles in a sentence.
+func FormatRoles(roles []string) string {
+	if len(roles) == 0 || slices.Contains(roles, EveryRole) {
+		return "every role"
+	}
+	return ops.JoinNames(roles, len(roles))
+}
 
 // addFailures reports each error once. Those of policies and views become access failures, and the others findings.
 func (s *Snapshot) addFailures(report *Report, brokenCalls []call, failures []probe.Failure) {

@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
 const (
@@ -37,6 +38,7 @@ type outcome struct {
 	wasTried       bool
 	isIncomplete   bool         // the copy lacks code that the statement may run
 	err            *ServerError // nil if the statement works
+	missingName    string       // of the column, table or function that PostgreSQL has not found
 	parameterTypes []uint32
 	resultTypes    []resultType
 }
@@ -162,5 +164,8 @@ func (r *request) storeResult(description *pgconn.StatementDescription, err erro
 
 	message, _ := apply.RedactServerError(refusal, "")
 	r.outcome.err = &ServerError{Code: refusal.Code, Message: message}
+	if slices.Contains(missingNameCodes, refusal.Code) {
+		r.outcome.missingName = sqltree.FindNameAt(r.sql, int(refusal.Position))
+	}
 	return nil
 }

@@ -53,6 +53,9 @@ type Report struct {
 	Statements     StatementReport
 	Restrictions   []Restriction // if no recorded statement can be planned, all of them; otherwise those that the statements may meet
 
+	// Older code may depend on these, even if no recorded statement does.
+	LostViewColumns, RequiredColumns []Object
+
 	TablesWithNewChecks []string // the application may update their rows, which a new trigger or constraint has never met
 }
 
@@ -110,11 +113,12 @@ func (s *Snapshot) CompareWithPresent(ctx context.Context, conn *pgx.Conn) (Repo
 		pair.checkConcurrentRefreshes(s.application.Workload, after.statements)
 		if pair.before.IsTable() {
 			pair.compareAcceptedValues(&report, s.application.Workload, after.statements)
-		} else if !hasStatements { // otherwise these show whether the application reads the columns
-			report.Findings = append(report.Findings, pair.findLostViewColumns()...)
+		} else {
+			pair.addLostViewColumns(&report, hasStatements)
 		}
 	}
 
+	s.addCausesOfMissingNames(after)
 	for _, key := range report.LostKeys {
 		addKeyToUpsertErrors(key, s.application.Workload, after.statements)
 	}

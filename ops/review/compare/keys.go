@@ -30,6 +30,19 @@ func (l LostKey) Object() Object {
 	return Object{Table: l.Table, Name: l.Name}
 }
 
+// String returns the table and the columns, for people.
+func (l LostKey) String() string {
+	return l.Table.String() + " (" + ops.JoinNames(l.Parts, len(l.Parts)) + ")"
+}
+
+// DescribeFailure says which statements need the key.
+func (l LostKey) DescribeFailure() string {
+	if l.StopsRefresh {
+		return l.String() + " loses its unique key. REFRESH … CONCURRENTLY of this view then fails."
+	}
+	return l.String() + " loses its unique key. Upserts on this key then fail."
+}
+
 func (t tablePair) findLostKeys() (lost []LostKey) {
 	if t.staysMaterialisedView() {
 		return t.findLostRefreshKey()

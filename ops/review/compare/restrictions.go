@@ -36,6 +36,19 @@ const (
 	NewConstraint
 )
 
+// restrictionFormats take the name of a column or a constraint.
+var restrictionFormats = map[RestrictionKind]string{
+	NewNotNull:    "Live code may still write NULL to %v.",
+	NewType:       "Values of live code may not fit the new type of %v.",
+	NewEnum:       "Live code may send values for %v that the enum lacks. Letter case matters.",
+	NewConstraint: "Rows of live code may violate %v.",
+}
+
+// DescribeRisk says which values of the application may be refused.
+func (r Restriction) DescribeRisk() string { return fmt.Sprintf(restrictionFormats[r.Kind], r.Object) }
+
+func (r Restriction) MayRefuseValues() bool { return !r.OnlyWidens }
+
 // tableUse is a recorded statement that names a table.
 type tableUse struct {
 	statement int // index in the workload
@@ -73,6 +86,7 @@ func (t tablePair) compareAcceptedValues(report *Report, workload Workload, outc
 			report.FilledColumns = append(report.FilledColumns, string(t.after.Key)+"."+c.Name)
 		} else if c.IsNotNull && !isRequired(t.findColumnBefore(c.Number)) {
 			required = append(required, c)
+			report.RequiredColumns = append(report.RequiredColumns, Object{t.after.Key, c.Name})
 		}
 	}
 	if len(restrictions)+len(required) == 0 {

@@ -91,6 +91,10 @@ func findColumn(number int, from, to table) catalog.Column {
 	return catalog.Column{}
 }
 
+func (t table) hasColumn(name string) bool {
+	return slices.ContainsFunc(t.Columns, func(c catalog.Column) bool { return c.Name == name })
+}
+
 func (t table) findColumnByNumber(number int) catalog.Column {
 	c, _ := ops.Find(t.Columns, func(c catalog.Column) bool { return c.Number == number })
 	return c

@@ -3,7 +3,6 @@ package compare
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
@@ -45,8 +44,7 @@ func (t tablePair) compareView(after *Snapshot) (findings []lint.Finding) {
 		if existed && !isSame { // the old expression may have hidden values
 			add("shows other values in "+ops.PrintableName(c.Name), oldSQL, now.columns[c.Name])
 		}
-		hasSameName := func(old catalog.Column) bool { return old.Name == c.Name }
-		if !now.mayDependOnUser && !slices.ContainsFunc(t.before.Columns, hasSameName) {
+		if !now.mayDependOnUser && !t.before.hasColumn(c.Name) {
 			newColumns = append(newColumns, c.Name)
 		}
 	}
@@ -56,20 +54,24 @@ func (t tablePair) compareView(after *Snapshot) (findings []lint.Finding) {
 	return findings
 }
 
-// findLostViewColumns finds the columns that a view lacks after it was dropped and created again. No statement names them.
-func (t tablePair) findLostViewColumns() []lint.Finding {
+// addLostViewColumns reports the columns that a view lacks after it was dropped and created again. It warns only
+// without recorded statements, which would show whether the application reads them.
+func (t tablePair) addLostViewColumns(report *Report, hasStatements bool) {
 	isLost := func(c catalog.Column) bool { return t.findColumnAfter(c.Number).Name == "" }
 	names := ops.Map(ops.Filter(t.before.Columns, isLost), func(c catalog.Column) string { return c.Name })
-	if len(names) == 0 {
-		return nil
+	for _, name := range names {
+		report.LostViewColumns = append(report.LostViewColumns, Object{t.before.Key, name})
+	}
+	if len(names) == 0 || hasStatements {
+		return
 	}
 
-	return []lint.Finding{{
+	report.Findings = append(report.Findings, lint.Finding{
 		Rule: "drop-column", Level: lint.Warning, Table: string(t.after.Key),
 		Message: fmt.Sprintf("The view %s no longer has %s.", t.after.Key, ops.JoinNames(names, len(names))),
 		Why:     "Queries that read such a column fail.",
 		Plural:  access.NewPlural("These views lose columns:", "Queries that read them fail.", t.after.Key.String()),
-	}}
+	})
 }
 
 type parsedView struct {

@@ -24,6 +24,7 @@ func (p *planCheck) addResultFindings(steps []ParsedStep, findingsByStep [][]Fin
 
 	comparison, known := cmp.Or(steps[0].Rehearsal.Comparison, &Comparison{}), slices.Concat(findingsByStep...)
 	for _, f := range comparison.Findings {
+		f.IsFromRehearsal = true
 		if why := p.explainHarmlessCalls(f, comparison); why != "" {
 			f.Level, f.Why = Note, why
 		}
@@ -34,6 +35,7 @@ func (p *planCheck) addResultFindings(steps []ParsedStep, findingsByStep [][]Fin
 
 	if effects := steps[0].Rehearsal.Effects; effects != nil {
 		for _, f := range p.judgeEffects(*effects, known) {
+			f.IsFromRehearsal = true
 			add(f, p.findCauseOfEffect(f))
 		}
 	}

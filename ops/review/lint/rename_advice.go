@@ -24,9 +24,9 @@ type Rename struct {
 
 // AdviseOnRenames returns sentences, in the terms of the team's tool.
 func AdviseOnRenames(renames []Rename, tool migrate.Tool) []ops.Text {
-	opening := "Keep the old name in the database, so that both releases work."
+	opening := "Revert the rename, so that both releases work."
 	if !slices.ContainsFunc(renames, func(r Rename) bool { return !r.IsGuess }) {
-		opening = "If this is a rename, keep the old name in the database."
+		opening = "If this is a rename, revert it."
 	}
 
 	sentences := []ops.Text{ops.Words(opening)}
@@ -34,7 +34,7 @@ func AdviseOnRenames(renames []Rename, tool migrate.Tool) []ops.Text {
 		instruction, code := r.describeMapping(tool)
 		sentences = append(sentences, ops.Textf("%s %v.", instruction, ops.Code(code)))
 	}
-	return append(sentences, ops.Words("Then revert this migration, or create it again without the rename."))
+	return sentences
 }
 
 func (r Rename) describeMapping(tool migrate.Tool) (instruction, code string) {

@@ -32,7 +32,7 @@ func ParseSteps(steps []migrate.Step) []ParsedStep {
 	return ops.Map(steps, func(s migrate.Step) ParsedStep { return ParsedStep{Step: s, Script: s.File().Parse()} })
 }
 
-// Level says how serious a finding is. Commands map it to ops.Severity, which is another scale.
+// Level says how serious a finding is.
 type Level string
 
 // The levels, in ascending order.
@@ -41,6 +41,11 @@ const (
 	Warning Level = "warning"
 	Severe  Level = "severe"
 )
+
+// ToSeverity returns the level on the scale of verdicts, on which a note is nothing.
+func (l Level) ToSeverity() ops.Severity {
+	return map[Level]ops.Severity{Severe: ops.Critical, Warning: ops.Warning}[l]
+}
 
 // Finding is a problem in one statement or in a whole file.
 type Finding struct {
@@ -58,6 +63,7 @@ type Finding struct {
 	BatchedSQL       string         // a whole migration that does the same in batches; may be empty
 	LosesData        bool           // rows or values are lost
 	IsConfirmed      bool           // PostgreSQL has found rows that make the statement fail
+	IsFromRehearsal  bool           // a comparison of the copy has found it, and no rule
 	Holder           *schema.Holder // the session for which the run would have to wait; nil if there is none
 	OffendingRowsSQL string         // the query that finds the rows that cause the finding; empty if no rows do
 	AllowReason      string         // why the file allows the finding, which then has no effect; empty if not allowed

@@ -9,6 +9,9 @@ const (
 	usedIndexText    = "These queries then read the whole table."
 )
 
+// LockHeldRule is the rule of a lock that lasts while a later statement works.
+const LockHeldRule = "lock-held"
+
 // rules are all rules, except those of package access. Findings about a statement are shown in this order.
 var rules = []rule{
 	// These findings may mean that the run does not happen at all, so they come first.
@@ -145,7 +148,7 @@ var rules = []rule{
 	newTableRule("lock-table", Warning, checkLockTable,
 		"The lock is held until the transaction ends."),
 
-	newTableRule("lock-held", Warning, checkWorkWhileLocked,
+	newTableRule(LockHeldRule, Warning, checkWorkWhileLocked,
 		"The earlier lock is held until the transaction ends, so other sessions wait for that table."),
 	newFileRule("several-tables-locked", Note, checkManyTablesLocked,
 		"Code that locks them in another order can cause a deadlock. dbbot gives way before that, and tries again."),

@@ -119,6 +119,7 @@ func checkDropFunction(s *judgedStatement) {
 			if slices.ContainsFunc(s.file.Script.Statements, acceptsOldCalls) {
 				f = Finding{Level: Note, Why: "A function with more optional arguments replaces it."}
 			}
+			f.Name = sqltree.UnqualifiedName(o.GetObjectWithArgs().GetObjname())
 			s.addRelevantFinding(f.withMessage("The function %s is dropped.", truncateName(name)))
 		}
 	}

@@ -202,7 +202,7 @@ func checkRenameColumn(s *judgedStatement) {
 	if r.GetRenameType() != pg.ObjectType_OBJECT_COLUMN || s.schema.IsCreated(key) || old.AddedByPlan {
 		return
 	}
-	f := Finding{Table: key, Rename: &Rename{OldName: r.GetSubname(), NewName: r.GetNewname()}}
+	f := Finding{Table: key, Name: r.GetSubname(), Rename: &Rename{OldName: r.GetSubname(), NewName: r.GetNewname()}}
 	oldName := schema.DisplayName(key) + "." + truncateName(r.GetSubname())
 	f.Plural = access.NewPlural("These columns are renamed:", s.rule.why, oldName)
 	s.addRelevantFinding(f.withMessage("The column %s of %s becomes %s.", truncateName(r.GetSubname()), schema.DisplayName(key), truncateName(r.GetNewname())))

@@ -34,7 +34,7 @@ var (
 	brokenStatement = situation{
 		name: "a file that breaks a live statement", harm: `is ambiguous`, needsRehearsal: true,
 		notChecked: `Not tried|No live statement was checked|of other roles were not checked`,
-		falseClaim: `🟢\W*Application|Application: OK`,
+		falseClaim: `(statements?, |and )none fails|Application: OK`,
 	}
 	badBackup = situation{
 		name: "a backup that cannot be restored", harm: `failed verification`,

@@ -113,7 +113,7 @@ func (o oldTeam) releaseNewColumn() {
 	o.measure("the first card", func() string {
 		o.PlaySteps("ana> /db migrate up shop")
 		card := o.awaitCard("…pages.icon…pending…").ShownText()
-		if !worldtest.MatchesPattern(card, "…🟢 dbbot found no data loss…none fails…") {
+		if !worldtest.MatchesPattern(card, "…🟢 Tried on a copy…no data loss…none fails…") {
 			o.T.Errorf("want a green card, got:\n%s", card)
 		}
 		return card

@@ -20,6 +20,7 @@ type Change struct {
 	NewValue  string // the new name or type; may be empty
 	Table     string // key of the changed table, for example "public.orders"; may be empty
 	Name      string // of a required column or a dropped function, without table or schema
+	Column    string // the name of a changed column in older code; may be empty
 	Statement int    // index of the last statement that changed the object
 }
 

@@ -196,6 +196,7 @@ func (t *trackedObject) breakingChanges() []Change {
 			c.change.Object, c.change.Name, c.change.Kind = t.columnName(c.currentName), c.currentName, Required
 		}
 		if !isNew && !t.columns.isNameTaken(c) || c.change.Kind == Required {
+			c.change.Column = c.oldName
 			changes = append(changes, c.change)
 		}
 	}
