@@ -211,7 +211,7 @@ func (a announcementOfMerges) buildOfferView(draft approval.Request) answer.View
 	if len(view.Notes) > 0 { // the first one ends with the commit's id
 		view.Notes[0] = answer.Textf("%v %s by %s", view.Notes[0], answer.InCurlyQuotes(m.Commit.Subject), m.Commit.Author)
 	}
-	view.Notes = append(view.Notes, answer.NonEmptyTexts(smallPrint)...)
+	view.Notes = append(answer.NonEmptyTexts(smallPrint), view.Notes...)
 	for _, app := range a.listWaitingApps(m.Target) {
 		if !m.HasOnlyDeferred() {
 			view.Lead = answer.Textf("%v The release of %s waits.", view.Lead, answer.ShortName(app.Name))

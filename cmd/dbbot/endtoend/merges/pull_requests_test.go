@@ -167,11 +167,11 @@ func TestCommentJudgesOnlyOwnChangeAfterWaitingMigration(t *testing.T) {
 
 	const grantSQL = "GRANT ALL ON customers TO PUBLIC;"
 	for _, tt := range []struct{ waitingSQL, ownSQL, headline, text string }{
-		{dropPhoneSQL + grantSQL, addLabelSQL, "🟢 Add column customers.label", "It ran on a copy"},
+		{dropPhoneSQL + grantSQL, addLabelSQL, "🟢 Add column customers.label", "Tried on a copy"},
 		{addLabelSQL, addLabelSQL, "🔴 Will fail: Add column", "already exists"},
 		{addLabelSQL, dropPhoneSQL, "🔴 Drop column customers.phone", "has no field"},
 		{addLabelSQL, grantSQL, "🟠", "This plan begins after it."},
-		{"CREATE TABLE notes (id int PRIMARY KEY);", "ALTER TABLE notes ADD body text NOT NULL;", "🟢", "It ran on a copy"},
+		{"CREATE TABLE notes (id int PRIMARY KEY);", "ALTER TABLE notes ADD body text NOT NULL;", "🟢", "Tried on a copy"},
 		{grantSQL + "ALTER TABLE missing ADD a int;", addLabelSQL, "⚪ Add column", "2_waiting failed in the rehearsal"},
 		{"CREATE ROLE clerk; CREATE TABLE notes (id int);", "ALTER TABLE notes ADD a int;", "⚪ Add column", "2_waiting was not rehearsed"},
 		{addLabelSQL, "ALTER TABEL customers;", "🔴", "syntax error"},
@@ -227,5 +227,5 @@ func TestPullRequestNeverMeetsRowsOfRehearsalServer(t *testing.T) {
 	s.services["shop"].Rehearsal.ScratchServerURL = ops.Secret(server.URL("copy"))
 
 	s.pushPullRequest("main", "main", fileEdits{"2_label.up.sql": addLabelSQL})
-	s.expectComment("It ran on a copy of the schema.")
+	s.expectComment("Tried on a copy of the schema:")
 }

@@ -32,7 +32,7 @@ func TestPlanShowsLiveStatementThatFailsToOperatorButNotToAgent(t *testing.T) {
 `, urlOf("monitor"), urlOf("app"), dir))
 
 	code, out, errs := programtest.Run(t, nil, "ask", "--config", config, "migrate", "plan", "shop")
-	for _, want := range []string{"2 of 2 live statements checked, 1 fails", "(42P10)", "Unique key is dropped: rates (plan)"} {
+	for _, want := range []string{"INSERT INTO rates", "(42P10)", "Duplicates of rates (plan)"} {
 		if code != 1 || !strings.Contains(out, want) {
 			t.Errorf("exit code %d, want 1 and %q in:\n%s%s", code, want, out, errs)
 		}

@@ -104,5 +104,5 @@ func TestFilesWithAssembledNamesHarmNeitherLiveServerNorDbbot(t *testing.T) {
 	}
 
 	c.PlaySteps("the file 2_change.up.sql: CREATE TABLE notes (id bigint PRIMARY KEY);",
-		"ana> /db migrate up shop", "bot to everyone, finally: ✋ Create table notes…It ran on a copy…pending…")
+		"ana> /db migrate up shop", "bot to everyone, finally: ✋ Create table notes…Tried on a copy…pending…")
 }
