@@ -16,7 +16,6 @@ import (
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/review/lint"
 )
 
 // optionalReadTimeout keeps a store, a provider or another database that hangs from using up the deadline of a plan.
@@ -172,13 +171,10 @@ func (m migrationPreview) requirementSections() []*answer.Section {
 	}
 	sections := []*answer.Section{restorePoint, m.backup.section(irreversible)}
 	if usual := m.backup.rule.Approve; m.Harms.NeedsMoreApprovals() && usual.ForSeverity(true) != usual {
-		finder := "the linter"
-		if m.countFindings(lint.Severe) == 0 {
-			finder = "the rehearsal"
-		}
 		sections = append(sections, &answer.Section{
 			ID: "more_approvals", Title: "More approvals", Severity: ops.Critical,
-			Summary: answer.Textf("%s found severe problems, so %d must approve, not %d", finder, usual.ForSeverity(true).Count, usual.Count),
+			Summary: answer.Textf("dbbot found severe problems, so %d must approve, not %d",
+				usual.ForSeverity(true).Count, usual.Count),
 		})
 	}
 	return sections

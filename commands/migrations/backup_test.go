@@ -91,7 +91,10 @@ func TestMigrationPlanDescribesNewestBackup(t *testing.T) {
 			"Backup: there is no verified backup\n  dbbot first takes a backup. If that fails, nothing is run.\n  " +
 				oneWay + "the one that dbbot takes first.",
 		},
-		{"severe", policy.Rule{Approve: &policy.RequiredApprovals{By: []string{"leads"}, Count: 1, Severe: 3}}, nil, "More approvals: critical, the linter found severe problems, so 3 must approve, not 1"},
+		{
+			"severe", policy.Rule{Approve: &policy.RequiredApprovals{By: []string{"leads"}, Count: 1, Severe: 3}}, nil,
+			"More approvals: critical, dbbot found severe problems, so 3 must approve, not 1",
+		},
 	}
 	for _, tt := range tests {
 		s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles).WithPolicy(tt.rule, tt.backups)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/review/access"
 	"github.com/dbbot/dbbot/ops/review/compare"
 	"github.com/dbbot/dbbot/ops/review/harm"
@@ -59,7 +60,8 @@ func fillSection(section answer.Section, lines []answer.Text) *answer.Section {
 }
 
 func listMessages(harms harm.List) []answer.Text {
-	return ops.Map(joinSimilarHarms(harms), func(h harm.Harm) answer.Text { return answer.PlainText(h.Finding.Message) })
+	messages := ops.Map(joinSimilarHarms(harms), func(h harm.Harm) string { return h.Finding.Message })
+	return answer.NonEmptyLines(messages...)
 }
 
 // maxTablesOfFailure limits the tables that are named for one error.
@@ -67,54 +69,31 @@ const maxTablesOfFailure = 8
 
 // describeAccessFailures writes one line for a harm that the probes have found.
 func describeAccessFailures(h harm.Harm) answer.Text {
-	first := h.AccessFailures[0]
-	reason := formatServerError(first.Error.Message, first.Error.Code)
-	if len(h.AccessFailures) == 1 {
-		roles, commands := compare.FormatRoles(first.Roles), formatCommands(first.Commands)
-		return answer.Textf("%s cannot run %s on %v: %s.", roles, commands, answer.LiteralName(first.Table.String()), reason)
-	}
-
 	var roles, tables []string
 	for _, f := range h.AccessFailures {
 		roles, tables = append(roles, f.Roles...), append(tables, f.Table.String())
 	}
-	roles, tables = slices.Compact(slices.Sorted(slices.Values(roles))), slices.Compact(tables)
+	who := compare.FormatRoles(slices.Compact(slices.Sorted(slices.Values(roles))))
+	where := answer.TruncatedLiteralNames(slices.Compact(tables), maxTablesOfFailure)
 
-	where := answer.LiteralNames(tables[:min(len(tables), maxTablesOfFailure)])
-	if len(tables) > maxTablesOfFailure {
-		where = answer.Textf("%d tables, such as %v", len(tables), where)
+	first, verb := h.AccessFailures[0], "use"
+	if len(h.AccessFailures) == 1 {
+		verb = "run " + policy.JoinWithOr(first.Commands) + " on"
 	}
-	return answer.Textf("%s cannot use %v: %s.", compare.FormatRoles(roles), where, reason)
+	reason := formatServerError(first.Error.Message, first.Error.Code)
+	return answer.Textf("%s cannot %s %v: %s.", who, verb, where, reason)
 }
 
-func withEffect(effect access.Effect) func(lint.Finding) bool {
-	return func(f lint.Finding) bool { return f.Effect == effect }
-}
-
-func isShortSequence(f lint.Finding) bool { return f.Rule == "sequence-ends-early" }
-
-func hasEffectSection(f lint.Finding) bool { return f.Effect != "" || isShortSequence(f) }
-
-// effectSections have the warnings of the linter that show more than a sentence.
-func (m migrationPreview) effectSections() []*answer.Section {
-	return []*answer.Section{
-		m.describeEffect(withEffect(access.LostPrivileges), answer.Section{ID: "lost_privileges", Title: "Lost privileges"}),
-		m.describeEffect(withEffect(access.ChangedPolicy), answer.Section{ID: "changed_policies", Title: "Changed policy"}),
-		m.describeEffect(withEffect(access.ChangedView), answer.Section{ID: "changed_views", Title: "Changed view"}),
-		m.describeEffect(isShortSequence, answer.Section{ID: "short_sequences", Title: "Sequence ends early"}),
-	}
-}
-
-// describeEffect fills a section with its warnings. It returns nil if there are none.
-func (m migrationPreview) describeEffect(isOfSection func(lint.Finding) bool, section answer.Section) *answer.Section {
-	harms := ops.Filter(m.Harms.ListWarnings(), func(h harm.Harm) bool { return isOfSection(h.Finding) })
+// effectSection has the warnings with one effect, which need more than a sentence. It is nil if there are none.
+func (m migrationPreview) effectSection(effect access.Effect, section answer.Section) *answer.Section {
+	harms := ops.Filter(m.Harms.ListWarnings(), func(h harm.Harm) bool { return h.Finding.Effect == effect })
 	section.Severity = harm.List(harms).WorstLevel()
 	return fillSection(section, slices.Concat(ops.Map(harms, m.describeHarm)...))
 }
 
 // describeEffectSQL shows the old and the new rule of a finding with a section of its own, and its repair.
 func describeEffectSQL(f lint.Finding) []answer.Text {
-	if hasEffectSection(f) && f.SaferSQL != "" {
+	if f.Effect != "" && f.SaferSQL != "" {
 		return append(describeOldAndNewSQL(f), answer.Figure("Add", formatCondition(f.SaferSQL)))
 	}
 	return describeOldAndNewSQL(f)
@@ -133,10 +112,4 @@ func describeOldAndNewSQL(f lint.Finding) (lines []answer.Text) {
 func formatCondition(sql string) answer.Text {
 	sql = strings.Join(strings.Fields(script.Redact(sql)), " ")
 	return answer.Text{answer.LiteralSpan(ops.Printable(sql, maxConditionRunes))}
-}
-
-// formatCommands joins at least one command: "SELECT, UPDATE or DELETE".
-func formatCommands(commands []string) string {
-	last := len(commands) - 1
-	return answer.JoinNonEmpty(" or ", strings.Join(commands[:last], ", "), commands[last])
 }

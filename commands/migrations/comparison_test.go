@@ -111,7 +111,7 @@ func TestComparisonAppearsOnCardAndNeverRefuses(t *testing.T) {
 			LostKeys: []compare.LostKey{{Table: "public.Rate", Parts: []string{"plan", "region"}, AllowsDuplicates: true}},
 			Comparison: lint.Comparison{Findings: []lint.Finding{{
 				Rule: "sequence-ends-early", Level: lint.Warning, Message: "visits.id is widened, but its sequence still ends at 2147483647.",
-				SaferSQL: "ALTER SEQUENCE visits_id_seq AS bigint NO MAXVALUE;",
+				Effect: access.ShortSequence, SaferSQL: "ALTER SEQUENCE visits_id_seq AS bigint NO MAXVALUE;",
 			}}},
 		}, ops.Warning},
 	} {

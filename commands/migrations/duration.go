@@ -61,9 +61,9 @@ func (m migrationPreview) blockedTablesParagraph() *answer.Section {
 	var lines []answer.Text
 	isHarmful := m.severity() >= ops.Warning
 	for step, s := range m.steps {
-		harms := m.Harms.OfFile(s.Step.Migration.Name)
-		for first := s.Step.AppliedStatements; first < len(s.Script.Statements); first = s.Script.AtomicGroupEnd(first) {
-			end := s.Script.AtomicGroupEnd(first)
+		file, harms := s.Script, m.Harms.OfFile(s.Step.Migration.Name)
+		for first := s.Step.AppliedStatements; first < len(file.Statements); first = file.AtomicGroupEnd(first) {
+			end := file.AtomicGroupEnd(first)
 			warnings := ops.Filter(harms, func(h harm.Harm) bool {
 				return h.Finding.Statement >= first && h.Finding.Statement < end && warnsOfLock(h.Finding)
 			})
@@ -71,7 +71,7 @@ func (m migrationPreview) blockedTablesParagraph() *answer.Section {
 				return len(warnings) > 0 || t.UntimedStatement != "" && isHarmful
 			})
 
-			isOnlyLock := len(m.steps) == 1 && len(s.Script.Statements) == 1 && len(tables) == 1
+			isOnlyLock := len(m.steps) == 1 && len(file.Statements) == 1 && len(tables) == 1
 			if isOnlyLock && len(warnings) == 1 && warnings[0].Kind == harm.Blocks {
 				name := answer.LiteralName(schema.DisplayName(tables[0].lock.Relation)) // the warning says who waits
 				lines = append(lines, answer.Textf("For %v, %s", name, tables[0].describeDuration()))
@@ -117,23 +117,17 @@ func (m migrationPreview) describePosition(step int, statement script.Statement)
 
 // describeBlockedTables has one line for the tables of a transaction that stay blocked equally long.
 func describeBlockedTables(tables []blockedTable) (lines []answer.Text) {
-	for len(tables) > 0 {
-		duration := tables[0].describeDuration()
-		isEquallyLong := func(t blockedTable) bool { return t.describeDuration() == duration }
-		lines = append(lines, answer.Textf("%v %s", describeBlockedAccess(ops.Filter(tables, isEquallyLong)), duration))
-		tables = slices.DeleteFunc(slices.Clone(tables), isEquallyLong)
+	for _, group := range ops.GroupBy(tables, blockedTable.describeDuration) {
+		lines = append(lines, answer.Textf("%v %s", describeBlockedAccess(group), group[0].describeDuration()))
 	}
 	return lines
 }
 
 // describeBlockedAccess has one sentence for each kind of access.
 func describeBlockedAccess(tables []blockedTable) (sentences answer.Text) {
-	for len(tables) > 0 {
-		access, position := tables[0].lock.BlockedAccess(), tables[0].position
-		hasAccess := func(t blockedTable) bool { return t.lock.BlockedAccess() == access }
-		names := ops.Map(ops.Filter(tables, hasAccess), func(t blockedTable) string {
-			return answer.ShortName(schema.DisplayName(t.lock.Relation))
-		})
+	for _, group := range ops.GroupBy(tables, func(t blockedTable) string { return t.lock.BlockedAccess() }) {
+		access, position := group[0].lock.BlockedAccess(), group[0].position
+		names := ops.Map(group, func(t blockedTable) string { return schema.DisplayName(t.lock.Relation) })
 
 		format := "%v is blocked for %s from %s until the commit."
 		if len(names) > 1 {
@@ -141,7 +135,6 @@ func describeBlockedAccess(tables []blockedTable) (sentences answer.Text) {
 		}
 		sentence := answer.Textf(format, answer.TruncatedLiteralNames(names, maxBlockedTables), access, position)
 		sentences = answer.JoinTexts(" ", sentences, sentence)
-		tables = slices.DeleteFunc(slices.Clone(tables), hasAccess)
 	}
 	return sentences
 }

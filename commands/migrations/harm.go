@@ -71,7 +71,8 @@ func joinSimilarHarms(harms harm.List) (joined harm.List) {
 		}
 
 		first := &joined[position].Finding
-		newNames := ops.Filter(plural.Names, func(name string) bool { return !slices.Contains(first.Plural.Names, name) })
+		isNew := func(name string) bool { return !slices.Contains(first.Plural.Names, name) }
+		newNames := ops.Filter(plural.Names, isNew)
 		if names := slices.Concat(first.Plural.Names, newNames); len(newNames) > 0 {
 			first.Plural.Names = names
 			first.Message, first.Why = plural.Opening+" "+ops.JoinNames(names, len(names))+".", plural.Why

@@ -82,7 +82,8 @@ func TestHarmNamesAllTablesThatWaitForLongStatement(t *testing.T) {
 
 	card := requests.CardView(planRequest(t, s, "migrate up orders"), requests.CardFacts{})
 	_, end, _ := strings.Cut(card.FormatText(), findLastWarning(card))
-	if want := "tags is blocked for reads and writes"; !strings.Contains(end, want) || !strings.Contains(end, "orders is") {
+	const want = "tags is blocked for reads and writes"
+	if !strings.Contains(end, want) || !strings.Contains(end, "orders is") {
 		t.Errorf("got\n%s\nwant %q at the end", card.FormatText(), want)
 	}
 }

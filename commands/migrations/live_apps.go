@@ -24,7 +24,7 @@ func (t Tools) readLiveCode(ctx context.Context, target ops.Target) review.LiveC
 
 	ctx, cancel := context.WithTimeout(ctx, optionalReadTimeout)
 	defer cancel()
-	history, _ := t.Readings.ListAllStatementReadings(ctx, target.Database) // without them, all statements count as live
+	history, _ := t.Readings.ListAllStatementReadings(ctx, target.Database) // without them, all calls count as live
 	code.Reading, _ = trend.FindReadingAtRelease(history, code.Since, time.Now())
 	return code
 }

@@ -31,7 +31,8 @@ func (m migrationPreview) liveStatementsSection(report compare.Report) *answer.S
 	}
 
 	checked, total := m.countLiveStatements(report)
-	lines := []answer.Text{answer.Textf("%d of %s checked, %s.", checked, ops.FormatCount(total, "live statement"), result)}
+	all := ops.FormatCount(total, "live statement")
+	lines := []answer.Text{answer.Textf("%d of %s checked, %s.", checked, all, result)}
 	for _, s := range m.LiveFailures {
 		lines = append(lines, describeFailingStatements(s))
 	}

@@ -120,12 +120,9 @@ func splitLockNotes(findings []lint.Finding) (warnings, lockNotes []lint.Finding
 }
 
 func summarizeLockNotes(notes []lint.Finding) answer.Text {
-	var tables []string
-	for _, f := range notes {
-		if name := schema.DisplayName(f.Table); f.Table != "" && !slices.Contains(tables, name) {
-			tables = append(tables, name)
-		}
-	}
+	withTable := ops.Filter(notes, func(f lint.Finding) bool { return f.Table != "" })
+	byTable := ops.GroupBy(withTable, func(f lint.Finding) string { return f.Table })
+	tables := ops.Map(byTable, func(group []lint.Finding) string { return schema.DisplayName(group[0].Table) })
 
 	names := cmp.Or(ops.JoinNames(tables, len(tables)), "tables")
 	return answer.Textf("note: It locks %s. That matters only for large or busy tables. --details shows more.", names)

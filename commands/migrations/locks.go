@@ -2,7 +2,6 @@ package migrations
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/review/harm"
 	"github.com/dbbot/dbbot/ops/review/lint"
 	"github.com/dbbot/dbbot/ops/review/lint/locking"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
@@ -106,17 +106,15 @@ func describeTableUse(t schema.Table) string {
 
 // lockHolderWarning names the session for which the run will have to wait, and the command that ends this session.
 func (m migrationPreview) lockHolderWarning() string {
-	i := slices.IndexFunc(m.Findings, func(f lint.Finding) bool { return f.Holder != nil && f.AllowReason == "" })
-	if i < 0 {
+	h, isFound := ops.Find(m.Harms.ListWarnings(), func(h harm.Harm) bool { return h.Finding.Holder != nil })
+	if !isFound {
 		return ""
 	}
 
-	f := m.Findings[i]
-	warning := strings.TrimSuffix(f.Message, ".") + ". The run will wait for it and may fail."
-	if f.Holder.PID != 0 {
-		warning += fmt.Sprintf(" To end it: /db terminate %d %s.", f.Holder.PID, command.QuoteArg(m.Target.Database))
+	warning := strings.TrimSuffix(h.Finding.Message, ".") + ". The run will wait for it and may fail."
+	if pid := h.Finding.Holder.PID; pid != 0 {
+		warning += fmt.Sprintf(" To end it: /db terminate %d %s.", pid, command.QuoteArg(m.Target.Database))
 	}
-
 	return warning
 }
 

@@ -16,7 +16,7 @@ const (
 // listMissingEvidence returns the evidence that the plan lacks. A failed rehearsal is evidence.
 func (m migrationPreview) listMissingEvidence() (missing answer.MissingEvidence) {
 	if !m.HasPassedRehearsal() && m.Rehearsal.Failure == nil {
-		missing.Rehearsal = cmp.Or(m.Unchecked.IncompleteReason, m.explainSkippedRehearsal())
+		missing.Rehearsal = cmp.Or(m.Unchecked.IncompleteReason, m.Unchecked.NoRehearsalReason)
 	}
 
 	switch report := m.Rehearsal.Comparison; {
@@ -46,7 +46,7 @@ func (m migrationPreview) notTriedSection() *answer.Section {
 	reason := m.Unchecked.IncompleteReason
 	if reason == "" {
 		section.Severity = ops.NoSeverity
-		reason = m.explainSkippedRehearsal()
+		reason = m.Unchecked.NoRehearsalReason
 	}
 	if reason == "" {
 		return nil
@@ -54,10 +54,6 @@ func (m migrationPreview) notTriedSection() *answer.Section {
 
 	section.Summary = answer.PlainText(answer.JoinNonEmpty(" ", reason, m.describeLiveStatementGap()))
 	return section
-}
-
-func (m migrationPreview) explainSkippedRehearsal() string {
-	return cmp.Or(m.Unchecked.NoRehearsalReason, m.Rehearsal.SkipReason)
 }
 
 // describeGapsOfRehearsal returns the sentences about what a successful rehearsal has not shown. It omits what

@@ -22,11 +22,12 @@ type otherDatabase struct {
 	err           error
 }
 
-// readOtherDatabases returns nothing unless the plan is for production.
-func (t Tools) readOtherDatabases(ctx context.Context, planned DatabaseMigrations) (others []otherDatabase) {
+// readOtherDatabases returns nothing unless the plan is for production, and applies files.
+func (t Tools) readOtherDatabases(ctx context.Context, planned *migrationPreview) (others []otherDatabase) {
+	isWanted := planned.Target.IsProduction() && !planned.steps[0].Step.Down
 	folder := t.Databases[planned.Target.Database].Migrations
 	for _, target := range t.Targets {
-		if planned.Target.IsProduction() && !target.IsProduction() && isSameFolder(folder, t.Databases[target.Database].Migrations) {
+		if isWanted && !target.IsProduction() && isSameFolder(folder, t.Databases[target.Database].Migrations) {
 			others = append(others, otherDatabase{target: target})
 		}
 	}
@@ -34,15 +35,10 @@ func (t Tools) readOtherDatabases(ctx context.Context, planned DatabaseMigration
 
 	ctx, cancel := context.WithTimeout(ctx, optionalReadTimeout)
 	defer cancel()
-	var reads []func()
-	for i := range others {
-		reads = append(reads, func() {
-			_, history, err := t.Migrator.ReadHistory(ctx, others[i].target.Database)
-			others[i].status, others[i].recordedSteps, others[i].err = planned.Set.CompareWith(history), history.RecordedSteps, err
-		})
-	}
-	ops.RunParallel(reads...)
-	return others
+	return ops.MapParallel(others, func(other otherDatabase) otherDatabase {
+		_, history, err := t.Migrator.ReadHistory(ctx, other.target.Database)
+		return otherDatabase{other.target, planned.Set.CompareWith(history), history.RecordedSteps, err}
+	})
 }
 
 // isSameFolder ignores the branch, because staging often has its own.
@@ -55,18 +51,13 @@ func isSameFolder(a, b migrate.Folder) bool {
 
 // otherDatabasesSection says whether the other databases have run the same files, and how that went. It may be nil.
 func (m migrationPreview) otherDatabasesSection() *answer.Section {
-	if len(m.otherDatabases) == 0 || m.steps[0].Step.Down {
-		return nil
-	}
-
-	section := &answer.Section{ID: "other_databases", Title: "Before production"}
+	section := answer.Section{ID: "other_databases", Title: "Before production"}
 	for _, other := range m.otherDatabases {
 		severity, result := m.describeRunOn(other)
 		section.Severity = max(section.Severity, severity)
 		section.Lines = append(section.Lines, answer.Textf("%v %v", requests.DescribeTarget(other.target), result))
 	}
-	section.Summary, section.Lines = section.Lines[0], section.Lines[1:]
-	return section
+	return fillSection(section, section.Lines)
 }
 
 func (m migrationPreview) describeRunOn(other otherDatabase) (ops.Severity, answer.Text) {

@@ -87,18 +87,12 @@ func (d DatabaseMigrations) checkMerge() []report.Finding {
 
 // changedFilesSection shows the findings of checkMerge. It may be nil.
 func (d DatabaseMigrations) changedFilesSection() *answer.Section {
-	findings := d.checkMerge()
-	if len(findings) == 0 {
-		return nil
-	}
-
-	section := &answer.Section{ID: "changed_files", Title: "Files"}
-	for _, f := range findings {
+	section := answer.Section{ID: "changed_files", Title: "Files"}
+	for _, f := range d.checkMerge() {
 		section.Severity = max(section.Severity, f.Level.ToSeverity())
 		section.Lines = append(section.Lines, answer.PlainText(f.What+" "+f.Why))
 	}
-	section.Summary, section.Lines = section.Lines[0], answer.TruncateLines(maxShownRisks, section.Lines[1:], "and %d more files")
-	return section
+	return fillSection(section, answer.TruncateLines(1+maxShownRisks, section.Lines, "and %d more files"))
 }
 
 // viewWithoutPlan says what the files of a change show, and why there is no plan.
@@ -158,7 +152,7 @@ func addLinterFindings(ctx context.Context, view *answer.View, set migrate.Migra
 	steps := apply.ParseSteps(added)
 	view.JSONTitle = summarizeSteps(steps).TitleForScripts("Apply " + ops.FormatCount(len(steps), "migration"))
 	result, _ := review.Run(ctx, review.Request{Steps: steps, EarlierSteps: earlier, Tool: set.Tool}) // only a database causes errors
-	view.Title = formatPlanTitle(steps, result)
+	view.Title, _ = formatTitles(steps, result)
 	for _, h := range result.Harms.OfDetector(harm.Linter).ListWarnings() {
 		f := h.Finding
 		view.AddProblem(h.Level, answer.PlainText(answer.JoinNonEmpty(" ", f.Message, f.Why)+describeAllowance(f)))

@@ -61,8 +61,7 @@ func PlanCommand(t Tools) command.Command {
 func (m migrationPreview) answerView(asker command.Asker) answer.View {
 	view := m.planView()
 	view.Short = m.shortAnswerView(asker)
-	view.Notes = append(view.Notes, ops.Map(m.policyRefusals(),
-		func(why string) answer.Text { return answer.PlainText("migrate up is refused now. " + why) })...)
+	view.Notes = append(view.Notes, m.policyRefusals()...)
 	view.Buttons = append(m.endLockHolderButtons(asker), answer.RefreshAndShareButtons()...)
 	if !asker.AtTerminal {
 		var truncated string
@@ -119,7 +118,7 @@ func (t Tools) previewAndRehearseMigration(
 		func() { a.Result, err = review.Run(ctx, request) },
 		func() { a.backup = t.readBackupRequirement(ctx, a.Target, risk) },
 		func() { request.ReadLiveCode() },
-		func() { a.otherDatabases = t.readOtherDatabases(ctx, a.DatabaseMigrations) })
+		func() { a.otherDatabases = t.readOtherDatabases(ctx, &a) })
 	if err != nil {
 		return a, err
 	}

@@ -17,10 +17,11 @@ import (
 // shortPlanView has the harms and the advice, then the SQL, and then what dbbot has checked. A card moves the first
 // part to its buttons.
 func (m migrationPreview) shortPlanView(asker command.Asker) *answer.View {
-	short := answer.NewShort(m.severity(), m.describeFailureRisk()+formatPlanTitle(m.steps, m.Result))
+	title, pastTitle := formatTitles(m.steps, m.Result)
+	short := answer.NewShort(m.severity(), m.describeFailureRisk()+title)
 	short.Forecast = m.describeFailureRisk()
 	short.NotChecked = m.listMissingEvidence()
-	short.PastTitle = formatOutcomeTitle(m.steps, m.Result)
+	short.PastTitle = pastTitle
 
 	circumstances := m.listCircumstances()
 	isProblem := func(s *answer.Section) bool { return s.Severity >= ops.Warning }
@@ -70,11 +71,11 @@ func (m migrationPreview) listCircumstances() (paragraphs []*answer.Section) {
 func (m migrationPreview) addEvidence(short *answer.View) {
 	goodNews := m.describeWorkingStatements()
 	if short.Verdict() == ops.OK && !slices.ContainsFunc(m.Findings, isAllowed) {
-		content := "schema"
+		trial := "Tried on a copy of the schema:"
 		if m.Rehearsal.HasRows {
-			content = "rows"
+			trial = "Tried on a copy of the rows:"
 		}
-		goodNews = answer.JoinNonEmpty(" ", "Tried on a copy of the "+content+": no data loss, no long locks.", goodNews)
+		goodNews = answer.JoinNonEmpty(" ", trial, "no data loss, no long locks.", goodNews)
 	}
 
 	text := answer.JoinNonEmpty(" ", goodNews, m.describeGapsOfRehearsal())
@@ -193,14 +194,13 @@ func (m migrationPreview) shortAnswerView(asker command.Asker) *answer.View {
 	short := m.shortPlanView(asker)
 	count := ops.FormatCount(len(m.steps), "migration")
 	short.Lead = answer.Textf("This is what %s would do on %v.", count, requests.DescribeTarget(m.Target))
-
-	refusals := ops.Map(m.policyRefusals(), func(why string) answer.Text { return answer.PlainText("migrate up is refused now. " + why) })
-	short.AddParagraph(ops.Warning, refusals...)
+	short.AddParagraph(ops.Warning, m.policyRefusals()...)
 	return short
 }
 
 // policyRefusals are the reasons why the policy allows nobody to request this migration now.
-func (m migrationPreview) policyRefusals() (reasons []string) {
+func (m migrationPreview) policyRefusals() []answer.Text {
+	var reasons []string
 	if err := m.backup.checkFulfilled(); err != nil {
 		reasons = append(reasons, answer.ErrorText(err))
 	}
@@ -211,5 +211,5 @@ func (m migrationPreview) policyRefusals() (reasons []string) {
 		reasons = append(reasons, "The policy allows no migrations until "+
 			opens.Format("Monday, 2 January, 15:04")+" ("+opens.Location().String()+").")
 	}
-	return reasons
+	return ops.Map(reasons, func(why string) answer.Text { return answer.Textf("migrate up is refused now. %s", why) })
 }

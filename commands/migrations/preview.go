@@ -15,7 +15,6 @@ import (
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/review"
-	"github.com/dbbot/dbbot/ops/review/lint"
 	"github.com/dbbot/dbbot/ops/sql/script"
 )
 
@@ -114,10 +113,6 @@ func (m MigrationPlan) prepareStepsIfUnchanged(set migrate.MigrationSet) ([]appl
 	return prepared, nil
 }
 
-func (m migrationPreview) countFindings(level lint.Level) int {
-	return len(m.FindingsOfLevel(level))
-}
-
 // severity is the verdict of the plan: that of the review, unless the folder or another database gives a worse one.
 func (m migrationPreview) severity() ops.Severity {
 	worst := m.Verdict()
@@ -128,9 +123,8 @@ func (m migrationPreview) severity() ops.Severity {
 		worst = max(worst, f.Level.ToSeverity())
 	}
 	for _, other := range m.otherDatabases {
-		if severity, _ := m.describeRunOn(other); !m.steps[0].Step.Down {
-			worst = max(worst, severity)
-		}
+		severity, _ := m.describeRunOn(other)
+		worst = max(worst, severity)
 	}
 	return worst
 }

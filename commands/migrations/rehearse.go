@@ -262,7 +262,7 @@ func (m migrationPreview) rehearsedDurationLines(step, statement int) []answer.T
 func (m migrationPreview) rehearsalNotes() []answer.Text {
 	trace := m.Rehearsal
 	if trace.RefusalReason != "" || trace.Server == "" {
-		reason := cmp.Or(m.Unchecked.NoRehearsalReason, trace.RefusalReason, trace.StopReason, trace.SkipReason)
+		reason := cmp.Or(m.Unchecked.NoRehearsalReason, trace.RefusalReason, trace.StopReason)
 		return []answer.Text{answer.PlainText(answer.JoinNonEmpty(" ", "Not rehearsed. Blocking is estimated by the linter's rules.", reason))}
 	}
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
@@ -98,6 +99,21 @@ func TestRehearsalOnRowsReportsQueriesThatOnlyFailOnRows(t *testing.T) {
 		section, _ := s.Tools.RehearseOnRows(t.Context(), migrateUpRequest(t, s))
 		if section.Severity != want {
 			t.Errorf("needs rows = %v: got %+v, want %s", needsRows, section, want)
+		}
+	}
+}
+
+func TestFailureOnRowsReplacesOnlyPredictionForSameStatement(t *testing.T) {
+	for statement, keepsPrediction := range []bool{true, false} {
+		s := newCardFixture(t, addGiftNote+"ALTER TABLE orders ADD code text NOT NULL;")
+		failure := rehearse.Failure{Statement: statement, Message: "contains null values"}
+		s.Tools.Rehearsals = FakeRehearser{OnRows: rehearse.Trace{Failure: &failure}, IsDisabled: true}
+
+		r := planRequest(t, s, "migrate up orders")
+		result, _ := s.Tools.RehearseOnRows(t.Context(), r)
+		card := requests.CardView(r, requests.CardFacts{Rehearsal: &result}).FormatText()
+		if strings.Count(card, failure.Message) != 1 || strings.Contains(card, "has no default") != keepsPrediction {
+			t.Errorf("got\n%s\nwant the failure once, and the prediction: %t", card, keepsPrediction)
 		}
 	}
 }

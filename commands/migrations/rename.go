@@ -26,9 +26,7 @@ func newRenameSection(findings []lint.Finding, tool migrate.Tool) *answer.Sectio
 
 	sentences := lint.AdviseOnRenames(renames[:min(len(renames), maxAdvisedRenames)], tool)
 	section := &answer.Section{ID: "rename", Title: "What to do", Severity: ops.Warning}
-	for _, sentence := range sentences {
-		section.Summary = answer.JoinTexts(" ", section.Summary, answer.Textf("%v", sentence))
-	}
+	section.Summary = answer.JoinTexts(" ", sentences...)
 
 	if more := len(renames) - maxAdvisedRenames; more > 0 {
 		section.Lines = answer.NonEmptyLines("Do the same for " + ops.FormatCount(more, "other name") + ".")

@@ -17,15 +17,19 @@ import (
 	"github.com/dbbot/dbbot/ops/sql/script"
 )
 
-// formatPlanTitle says what the steps will change: "Add column orders.gift_note". The result may be empty.
-func formatPlanTitle(steps []apply.PreparedStep, result review.Result) string {
-	verb := "Apply "
+// formatTitles says what the steps will change and have changed: "Add column orders.note", "Added column orders.note".
+func formatTitles(steps []apply.PreparedStep, result review.Result) (title, pastTitle string) {
+	verb, pastVerb := "Apply ", "Applied "
 	if steps[0].Step.Down {
-		verb = "Undo "
+		verb, pastVerb = "Undo ", "Undid "
+	}
+	count, suffix := ops.FormatCount(len(steps), "migration"), ""
+	if slices.ContainsFunc(steps, undoesDeletion) {
+		suffix = ", without restoring data"
 	}
 
 	changes := summarizeSteps(steps).MarkHarmful(listWorstStatements(steps, result))
-	return changes.Title(verb+ops.FormatCount(len(steps), "migration")) + formatLostDataSuffix(steps)
+	return changes.Title(verb+count) + suffix, changes.PastTitle(pastVerb+count) + suffix
 }
 
 // listWorstStatements returns the statements that cause the worst warnings.
@@ -58,35 +62,17 @@ func findSlowestWork(work []lint.StatementWork) int {
 	return slices.Index(durations, slices.Max(durations))
 }
 
-// formatOutcomeTitle says what the steps have changed: "Added column orders.gift_note".
-func formatOutcomeTitle(steps []apply.PreparedStep, result review.Result) string {
-	verb := "Applied "
-	if steps[0].Step.Down {
-		verb = "Undid "
-	}
-
-	changes := summarizeSteps(steps).MarkHarmful(listWorstStatements(steps, result))
-	return changes.PastTitle(verb+ops.FormatCount(len(steps), "migration")) + formatLostDataSuffix(steps)
-}
-
 // chooseOutcomeTitle names the change that the approved card has named. Older versions stored no past title.
 func chooseOutcomeTitle(request approval.Request, steps []apply.PreparedStep, hasFailed bool) string {
 	title, pastTitle := requests.PlanTitle(request), requests.PastPlanTitle(request)
 	if pastTitle == "" {
-		title, pastTitle = formatPlanTitle(steps, review.Result{}), formatOutcomeTitle(steps, review.Result{})
+		title, pastTitle = formatTitles(steps, review.Result{})
 	}
 
 	if hasFailed {
 		return "Failed: " + title
 	}
 	return pastTitle
-}
-
-func formatLostDataSuffix(steps []apply.PreparedStep) string {
-	if slices.ContainsFunc(steps, undoesDeletion) {
-		return ", without restoring data"
-	}
-	return ""
 }
 
 // undoesDeletion reports whether a step undoes a migration that has deleted data, and writes no rows that could replace it.

@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/policy"
+	"github.com/dbbot/dbbot/ops/review/access"
 	"github.com/dbbot/dbbot/ops/review/harm"
 	"github.com/dbbot/dbbot/ops/review/lint"
 	"github.com/dbbot/dbbot/ops/review/lint/locking"
@@ -57,7 +58,11 @@ func (m migrationPreview) planView() answer.View {
 	view.AddSections(m.changedFilesSection())
 	view.AddSections(m.rehearsalFailureSection(), m.dataLossSection(), m.branchConflictSection(), m.riskSection())
 	view.AddSections(m.renameSection(), m.liveCodeSection())
-	view.AddSections(m.effectSections()...)
+	view.AddSections(
+		m.effectSection(access.LostPrivileges, answer.Section{ID: "lost_privileges", Title: "Lost privileges"}),
+		m.effectSection(access.ChangedPolicy, answer.Section{ID: "changed_policies", Title: "Changed policy"}),
+		m.effectSection(access.ChangedView, answer.Section{ID: "changed_views", Title: "Changed view"}),
+		m.effectSection(access.ShortSequence, answer.Section{ID: "short_sequences", Title: "Sequence ends early"}))
 	view.AddSections(m.comparisonSections()...)
 	view.AddSections(m.untriedRowsSection(), m.waitingStepsSection(), m.otherDatabasesSection())
 	view.AddSections(m.requirementSections()...)
@@ -68,13 +73,8 @@ func (m migrationPreview) planView() answer.View {
 		section := m.stepSection(i, s)
 		section.Severity = view.NotChecked.WithdrawOK(section.Severity)
 		section.Lines = append(section.Lines, describeChecks(s.Step.File())...)
-		if count := len(section.Lines); count > linesLeft {
-			section.Lines = append(section.Lines[:linesLeft],
-				answer.Textf("… %s more about this file are not shown: it is too long", ops.FormatCount(count-linesLeft, "line")))
-			linesLeft = 0
-		} else {
-			linesLeft -= count
-		}
+		section.Lines = answer.TruncateLines(linesLeft, section.Lines, "… %d lines more about this file are not shown")
+		linesLeft = max(0, linesLeft-len(section.Lines))
 		code := redactedFileSQL(s.Step.File(), &bytesLeft)
 		view.Parts = append(view.Parts, answer.Part{Section: &section}, answer.Part{Code: &code})
 		view.Parts = append(view.Parts, batchedMigrationParts(m.StepFindings(i))...)
@@ -98,8 +98,9 @@ func (m migrationPreview) title() string {
 }
 
 func (m migrationPreview) summarizeRisks() string {
-	sentences := []string{m.lockHolderWarning(), ops.FormatCount(len(m.steps), "migration") + ".", m.describeCertaintyOfLoss()}
-	sentences = append(sentences, m.summarizeLinterWarnings(), m.rehearsalLead(), m.describeGapsOfRehearsal())
+	sentences := []string{m.lockHolderWarning(), ops.FormatCount(len(m.steps), "migration") + "."}
+	sentences = append(sentences, m.describeCertaintyOfLoss(), m.summarizeLinterWarnings())
+	sentences = append(sentences, m.rehearsalLead(), m.describeGapsOfRehearsal())
 	if irreversible := m.irreversibleSteps(); len(irreversible) > 0 {
 		sentences = append(sentences, "No down migration: "+answer.JoinNames(irreversible)+".")
 	}
@@ -108,8 +109,8 @@ func (m migrationPreview) summarizeRisks() string {
 }
 
 func (m migrationPreview) summarizeLinterWarnings() string {
-	counts := answer.CountIfAny(m.countFindings(lint.Severe), "severe")
-	if warnings := m.countFindings(lint.Warning); warnings > 0 {
+	counts := answer.CountIfAny(len(m.FindingsOfLevel(lint.Severe)), "severe")
+	if warnings := len(m.FindingsOfLevel(lint.Warning)); warnings > 0 {
 		counts = answer.JoinNonEmpty(", ", counts, ops.FormatCount(warnings, "warning"))
 	}
 
@@ -151,7 +152,7 @@ const maxShownRisks = 5
 func (m migrationPreview) riskSection() *answer.Section {
 	warnings := m.Harms.OfDetector(harm.Linter).ListWarnings()
 	risks := joinSimilarHarms(ops.Filter(warnings, func(h harm.Harm) bool {
-		return h.Kind != harm.LosesData && !hasEffectSection(h.Finding)
+		return h.Kind != harm.LosesData && h.Finding.Effect == ""
 	}))
 	if len(risks) == 0 {
 		return nil
@@ -211,8 +212,8 @@ func (m migrationPreview) describeRunMode(s apply.PreparedStep) string {
 		description += ", in the file's own transactions"
 	}
 
-	canBeUndone := !s.Step.Down && s.Step.Migration.IsReversible() && !m.Harms.OfFile(s.Step.Migration.Name).NeedsBackup()
-	if canBeUndone {
+	losesData := m.Harms.OfFile(s.Step.Migration.Name).NeedsBackup()
+	if !s.Step.Down && s.Step.Migration.IsReversible() && !losesData {
 		description += "; can be undone"
 	}
 
@@ -230,7 +231,7 @@ func (m migrationPreview) linesOfFinding(f lint.Finding) []answer.Text {
 	}
 
 	message = strings.TrimSpace(message)
-	if f.AllowReason != "" {
+	if isAllowed(f) {
 		reason := answer.InCurlyQuotes(ops.Printable(f.AllowReason, maxSQLRunes))
 		return []answer.Text{answer.PlainText("allowed by the file, " + f.Rule + ": " + message + " The file says: " + reason)}
 	}

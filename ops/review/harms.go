@@ -15,10 +15,11 @@ import (
 
 // listHarms converts the results of all detectors, and merges them. Their order decides between equal evidence.
 func (r Result) listHarms() harm.List {
-	found := slices.Concat(r.listLinterHarms(), r.listRehearsalHarms())
+	first, second := r.listLinterHarms(), r.listRehearsalHarms()
 	if f := r.Rehearsal.Failure; f != nil && f.Certain { // otherwise the linter's count of rows says more
-		found = slices.Concat(r.listRehearsalHarms(), r.listLinterHarms())
+		first, second = second, first
 	}
+	found := slices.Concat(first, second)
 	found = slices.Concat(found, r.listPrismaHarms(found), r.listComparedHarms(), r.listNameHarms())
 
 	for i, h := range found {

@@ -75,7 +75,8 @@ func (r *Result) ReplaceFindings(findings []lint.Finding) {
 
 // WillFail reports whether PostgreSQL has shown that the files fail, in a rehearsal or by counted rows.
 func (r Result) WillFail() bool {
-	return slices.ContainsFunc(r.Harms.OfKind(harm.Fails), func(h harm.Harm) bool { return h.Evidence == harm.Observed })
+	isObserved := func(h harm.Harm) bool { return h.Evidence == harm.Observed }
+	return slices.ContainsFunc(r.Harms.OfKind(harm.Fails), isObserved)
 }
 
 // MayFail also counts the linter's predictions, and failures that the scratch database may have caused.

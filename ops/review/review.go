@@ -109,6 +109,7 @@ func collectEvidence(ctx context.Context, request Request) (Result, error) {
 	if request.CanRehearse && r.Unchecked.NoRehearsalReason == "" {
 		r.Rehearsal = request.Database.Rehearse(ctx, r.TracedSteps, request.Origin)
 		r.Rehearsal.AddToSteps(r.TracedSteps)
+		r.Unchecked.NoRehearsalReason = r.Rehearsal.SkipReason
 	}
 
 	trustedSteps := r.TracedSteps

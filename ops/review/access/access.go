@@ -70,6 +70,7 @@ const (
 	LostPrivileges Effect = "lost privileges"
 	ChangedPolicy  Effect = "changed policy"
 	ChangedView    Effect = "changed view"
+	ShortSequence  Effect = "short sequence"
 )
 
 type rule struct {

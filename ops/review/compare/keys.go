@@ -7,6 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/catalog"
+	"github.com/dbbot/dbbot/ops/review/access"
 	"github.com/dbbot/dbbot/ops/review/lint"
 )
 
@@ -123,6 +124,7 @@ func (t tablePair) findShortSequences() (short []lint.Finding) {
 			column := Object{t.after.Key, c.Name}
 			short = append(short, lint.Finding{
 				Rule: "sequence-ends-early", Level: lint.Warning, Table: string(t.after.Key),
+				Effect:   access.ShortSequence,
 				Message:  fmt.Sprintf("%s is widened, but its sequence still ends at %d.", column, sequence.MaxValue),
 				Why:      "Every INSERT fails after that.",
 				SaferSQL: "ALTER SEQUENCE " + sequence.SQLName + " AS bigint NO MAXVALUE;",

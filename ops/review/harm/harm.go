@@ -114,13 +114,17 @@ func Merge(found List) (merged List) {
 type List []Harm
 
 // WithRepeats undoes Merge, for readers that need all evidence. The levels stay raised.
-func (l List) WithRepeats() (all List) {
+func (l List) WithRepeats() List { return l.searchWithRepeats(func(Harm) bool { return true }) }
+
+func (l List) searchWithRepeats(matches func(Harm) bool) (found List) {
 	for _, h := range l {
-		repeats := h.Repeats
-		h.Repeats = nil
-		all = append(append(all, h), repeats...)
+		repeats := ops.Filter(h.Repeats, matches)
+		if h.Repeats = nil; matches(h) {
+			found = append(found, h)
+		}
+		found = append(found, repeats...)
 	}
-	return all
+	return found
 }
 
 func (l List) OfKind(kind Kind) List {
@@ -129,11 +133,11 @@ func (l List) OfKind(kind Kind) List {
 
 // OfDetector returns what one detector has found, including the repeats.
 func (l List) OfDetector(detector Detector) List {
-	return ops.Filter(l.WithRepeats(), func(h Harm) bool { return h.Detector == detector })
+	return l.searchWithRepeats(func(h Harm) bool { return h.Detector == detector })
 }
 
 func (l List) OfFile(name string) List {
-	return ops.Filter(l.WithRepeats(), func(h Harm) bool { return h.File == name })
+	return l.searchWithRepeats(func(h Harm) bool { return h.File == name })
 }
 
 func (l List) ListWarnings() List { return ops.Filter(l, Harm.IsWarning) }

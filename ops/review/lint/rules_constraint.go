@@ -262,24 +262,6 @@ func checkTypeChangeToSerial(s *judgedStatement, table string, c *pg.AlterTableC
 	s.addRelevantFinding(f.withMessage("%[2]s cannot change to %[1]s.", strings.ToUpper(sqltree.UnqualifiedTypeName(to)), truncateName(c.GetName())))
 }
 
-// checkNarrowSequence finds serial columns that are widened while their sequence keeps its old end.
-func checkNarrowSequence(s *judgedStatement, table string, c *pg.AlterTableCmd) {
-	old, _ := s.schema.FindTable(table).Column(c.GetName())
-	if old.NarrowSequence == "" || !schema.IsWiderInteger(c.GetDef().GetColumnDef().GetTypeName(), old) {
-		return
-	}
-	isSequenceAltered := slices.ContainsFunc(s.file.Script.Statements, func(other script.Statement) bool {
-		a := other.Node.GetAlterSeqStmt()
-		setsEnd := script.HasOption(a.GetOptions(), "as") || script.HasOption(a.GetOptions(), "maxvalue")
-		return setsEnd && s.schema.KeyOfRelation(a.GetSequence()) == old.NarrowSequence
-	})
-	if !isSequenceAltered {
-		f := Finding{Table: table, SaferSQL: "ALTER SEQUENCE " + safersql.Relation(old.NarrowSequence) + " AS bigint;"}
-		s.addRelevantFinding(f.withMessage("The sequence %s still ends at the limit of the old type of %s.",
-			schema.DisplayName(old.NarrowSequence), truncateName(c.GetName())))
-	}
-}
-
 // sequenceStart matches the ways in which a file can set the next value of a sequence.
 var sequenceStart = lazyregexp.New(`(?i)\b(?:setval|restart|start)\b`)
 

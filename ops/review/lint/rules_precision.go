@@ -8,7 +8,10 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops/migrate/rowcheck"
+	"github.com/dbbot/dbbot/ops/review/access"
+	"github.com/dbbot/dbbot/ops/review/lint/safersql"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
@@ -53,4 +56,23 @@ func (j *judgedStatement) describeLostPrecision(column schema.Column, changed *p
 		return fmt.Sprintf("%s::numeric <> round(%[1]s::numeric, %d)", name, schema.NumericScale(to.Modifiers)), "rounds values"
 	}
 	return "", ""
+}
+
+// checkNarrowSequence finds serial columns that are widened while their sequence keeps its old end.
+func checkNarrowSequence(s *judgedStatement, table string, c *pg.AlterTableCmd) {
+	old, _ := s.schema.FindTable(table).Column(c.GetName())
+	if old.NarrowSequence == "" || !schema.IsWiderInteger(c.GetDef().GetColumnDef().GetTypeName(), old) {
+		return
+	}
+	isSequenceAltered := slices.ContainsFunc(s.file.Script.Statements, func(other script.Statement) bool {
+		a := other.Node.GetAlterSeqStmt()
+		setsEnd := script.HasOption(a.GetOptions(), "as") || script.HasOption(a.GetOptions(), "maxvalue")
+		return setsEnd && s.schema.KeyOfRelation(a.GetSequence()) == old.NarrowSequence
+	})
+	if !isSequenceAltered {
+		f := Finding{Table: table, Effect: access.ShortSequence}
+		f.SaferSQL = "ALTER SEQUENCE " + safersql.Relation(old.NarrowSequence) + " AS bigint;"
+		s.addRelevantFinding(f.withMessage("The sequence %s still ends at the limit of the old type of %s.",
+			schema.DisplayName(old.NarrowSequence), truncateName(c.GetName())))
+	}
 }

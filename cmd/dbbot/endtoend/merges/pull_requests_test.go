@@ -171,7 +171,10 @@ func TestCommentJudgesOnlyOwnChangeAfterWaitingMigration(t *testing.T) {
 		{addLabelSQL, addLabelSQL, "🔴 Will fail: Add column", "already exists"},
 		{addLabelSQL, dropPhoneSQL, "🔴 Drop column customers.phone", "has no field"},
 		{addLabelSQL, grantSQL, "🟠", "This plan begins after it."},
-		{"CREATE TABLE notes (id int PRIMARY KEY);", "ALTER TABLE notes ADD body text NOT NULL;", "🟢", "Tried on a copy"},
+		{
+			"CREATE TABLE notes (id int PRIMARY KEY);", "ALTER TABLE notes ADD body text NOT NULL;",
+			"🟢", "Tried on a copy",
+		},
 		{grantSQL + "ALTER TABLE missing ADD a int;", addLabelSQL, "⚪ Add column", "2_waiting failed in the rehearsal"},
 		{"CREATE ROLE clerk; CREATE TABLE notes (id int);", "ALTER TABLE notes ADD a int;", "⚪ Add column", "2_waiting was not rehearsed"},
 		{addLabelSQL, "ALTER TABEL customers;", "🔴", "syntax error"},

@@ -32,3 +32,24 @@ func TestFailingUpsertHasLostKeyAsCause(t *testing.T) {
 		}
 	}
 }
+
+func TestStatementThatMissesNameHasItsObjectAsCause(t *testing.T) {
+	t.Parallel()
+	owner := connectAs(t, startServer(t), "app")
+
+	const schemaSQL = `CREATE TABLE "User" (id int, note text); CREATE TABLE carts (LIKE "User"); CREATE TABLE tags ()`
+	const changeSQL = `ALTER TABLE "User" DROP note; ALTER TABLE carts RENAME note TO remark; DROP TABLE tags`
+
+	for sql, want := range map[string]string{
+		`SELECT "public"."User"."note" FROM "public"."User"`: "User.note",
+		`UPDATE carts SET note = $1`:                         "carts.note",
+		`DELETE FROM tags`:                                   "tags",
+		`SELECT c.note FROM carts c, "User"`:                 "",
+	} {
+		workload := Workload{Total: 1, Statements: []RecordedStatement{{Role: "app", Text: sql}}}
+		failing := compareMigration(t, owner, Application{Workload: workload}, schemaSQL, changeSQL).Statements.Failing
+		if len(failing) != 1 || failing[0].Error.Cause.String() != want {
+			t.Errorf("%s: got %+v, want one failure with the cause %q", sql, failing, want)
+		}
+	}
+}
