@@ -41,6 +41,10 @@ func (*FakeBranch) ListPushes(context.Context, migrate.Commit) ([]migrate.Push, 
 	return nil, nil
 }
 
+func (*FakeBranch) ListFilesRestoredAlone(context.Context, string, string, string) ([]string, error) {
+	return nil, nil
+}
+
 func (*FakeBranch) FindAuthorLogin(context.Context, string) (string, error) {
 	return "", nil
 }

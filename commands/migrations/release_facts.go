@@ -18,9 +18,12 @@ type releaseSource struct {
 	target ops.Target
 }
 
-// NewReleaseSource returns what a release.Reader reads for a database.
-func (t Tools) NewReleaseSource(target ops.Target) release.Source {
-	return releaseSource{tools: t, target: target}
+// NewReleaseReader returns a reader for one check of a database, without a cache.
+func (t Tools) NewReleaseReader(target ops.Target) *release.Reader {
+	return &release.Reader{
+		Database: target.Database, Folder: t.Databases[target.Database].Migrations,
+		Source: releaseSource{tools: t, target: target},
+	}
 }
 
 func (rs releaseSource) ReadFiles(ctx context.Context, commit string) (migrate.MigrationSet, error) {

@@ -40,6 +40,10 @@ func (*fakeRepository) ListPushes(context.Context, migrate.Commit) ([]migrate.Pu
 	return nil, nil
 }
 
+func (*fakeRepository) ListFilesRestoredAlone(context.Context, string, string, string) ([]string, error) {
+	return nil, nil
+}
+
 func (*fakeRepository) FindAuthorLogin(context.Context, string) (string, error) {
 	return "", nil
 }

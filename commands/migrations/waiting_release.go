@@ -36,8 +36,7 @@ func (t Tools) addWaitingReleases(ctx context.Context, outcome *answer.View, tar
 		}
 
 		live, _ := deployments.LiveDeployment()
-		reader := release.Reader{Database: target.Database, Source: t.NewReleaseSource(target)}
-		reading := reader.ReadCommit(ctx, release.Candidate{
+		reading := t.NewReleaseReader(target).ReadCommit(ctx, release.Candidate{
 			Commit: branch.Commit.ID, Released: live.Commit.SHA, ModelBase: live.Commit.SHA, IsBuild: true,
 		})
 		if reading.Err == nil && !release.Decide(reading.Facts).IsHeld() {

@@ -112,6 +112,12 @@ func (t *team) writeModels(fields string) {
 	folder.WriteFile(t.t, "prisma/schema.prisma", source+"model carts {\n id Int\n"+fields+"\n}\n")
 }
 
+// writeCode changes a file outside of the migrations.
+func (t *team) writeCode(columns string) {
+	folder := Project{Dir: t.dir}
+	folder.WriteFile(t.t, "app.sql", "SELECT "+columns+" FROM carts")
+}
+
 // commit takes pairs of a migration and its SQL. Without SQL, it removes the file.
 func (t *team) commit(pairs ...string) string {
 	folder := Project{Dir: filepath.Join(t.dir, "prisma/migrations")}

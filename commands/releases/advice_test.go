@@ -47,6 +47,13 @@ func revertNote(t *team) {
 	t.expectWorkingRelease()
 }
 
+// restoreOnlyFile reverts 2_drop_fax with its code, and brings only the file back.
+func restoreOnlyFile(t *team) {
+	t.writeCode("fax")
+	t.merge("fax", "2_drop_fax", "")
+	t.merge("fax", "2_drop_fax", dropFax)
+}
+
 const addNote = "ALTER TABLE carts ADD note text;"
 
 var adviceCases = []adviceCase{
@@ -126,6 +133,26 @@ var adviceCases = []adviceCase{
 	{
 		hold: release.RevertedMigration, advice: "may use carts.fax",
 		cause:  func(t *team) { t.merge("id", "2_drop_fax", "") },
+		follow: func(t *team) { t.press("Accept and release") },
+	},
+	{
+		hold: release.RevertedMigration, advice: "Add a migration that undoes the change",
+		cause: restoreOnlyFile, follow: mergeAndMigrate("fax", "3_fax", "ALTER TABLE carts ADD fax text;"),
+	},
+	{
+		hold: release.RevertedMigration, tool: migrate.Prisma, advice: "bring the newer code back",
+		cause: restoreOnlyFile,
+		follow: func(t *team) {
+			t.writeCode("id")
+			mergeCode(t)
+		},
+	},
+	{
+		hold: release.RevertedMigration, tool: migrate.Supabase, advice: "2_drop_fax is back, but the code is still",
+		cause: func(t *team) {
+			restoreOnlyFile(t)
+			mergeCode(t)
+		},
 		follow: func(t *team) { t.press("Accept and release") },
 	},
 	{
@@ -297,4 +324,16 @@ func TestDeferralAfterSecondMergeReleasesFirstCommit(t *testing.T) {
 
 	team.run("migrate up orders")
 	team.expectWorkingRelease()
+}
+
+func TestRestoredFileIsNoHotfixDuringOutage(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Setenv("CACHE_DIRECTORY", t.TempDir())
+	team := newTeam(t, migrate.GolangMigrate)
+	team.faults.isDown = true
+	restoreOnlyFile(team)
+
+	if got := team.check(); got != release.UnreadDatabase {
+		t.Errorf("got %q, want a hold", got)
+	}
 }

@@ -29,10 +29,11 @@ func (t Tools) beginGateCheck(ctx context.Context, target ops.Target, name strin
 }
 
 func (t Tools) newReader(target ops.Target) *release.Reader {
-	return &release.Reader{
-		Database: target.Database, Source: t.Migrations.NewReleaseSource(target),
-		SuspendsWhenIdle: t.Databases[target.Database].SuspendsWhenIdle, Cache: t.BuildChecks, Requests: t.Requests,
-	}
+	reader := t.Migrations.NewReleaseReader(target)
+	reader.SuspendsWhenIdle = t.Databases[target.Database].SuspendsWhenIdle
+	reader.Cache = t.BuildChecks
+	reader.Requests = t.Requests
+	return reader
 }
 
 // describeForGitHub names no file, request or Slack workspace, unless GitHub confirms that the repository is private.

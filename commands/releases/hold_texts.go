@@ -50,6 +50,9 @@ func describeHold(d release.Decision) string {
 		return names + has + " already run, so the newly edited SQL will never run."
 	case release.RevertedMigration:
 		effect := cmp.Or(d.Effect, "dbbot cannot tell whether this code fits the database.")
+		if d.AreFilesRestored {
+			return names + ops.Plural(len(d.Names), " is", " are") + " back, but the code is still reverted. " + effect
+		}
 		return names + has + " already run, and a revert does not undo that. " + effect
 	case release.PendingMigration:
 		return answer.JoinNonEmpty(" ", describeRequest(d.Request), names+has+" not run.")
@@ -136,6 +139,10 @@ func describeNextStep(database string, commit release.WaitingCommit) (string, *o
 	fix := fileFixes[commit.Hold]
 	if commit.Tool == migrate.Drizzle {
 		fix = "Add it to the journal, or create it again with drizzle-kit generate."
+	}
+
+	if commit.AreFilesRestored {
+		fix = "Add a migration that undoes the change, or bring the newer code back."
 	}
 
 	if commit.Hold == release.UnreadDatabase {

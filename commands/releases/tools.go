@@ -28,7 +28,7 @@ type Tools struct {
 type MigrationReader interface {
 	ReadDatabaseMigrations(ctx context.Context, target ops.Target) (migrations.DatabaseMigrations, error)
 	ReadFilesOfCommit(ctx context.Context, target ops.Target, commit string) migrations.FolderReading
-	NewReleaseSource(target ops.Target) release.Source
+	NewReleaseReader(target ops.Target) *release.Reader
 	ReadModelChange(
 		ctx context.Context, target ops.Target, set migrate.MigrationSet, base string,
 	) (migrations.ModelCheck, error)

@@ -46,6 +46,9 @@ type Repository interface {
 	HasRecentAncestor(ctx context.Context, commit, other string) (bool, error)
 	// FindCommonAncestor returns "" if the commits have no recent one.
 	FindCommonAncestor(commit, other string) (string, error)
+	// ListFilesRestoredAlone returns the files of a folder that were reverted since base, and came back without their
+	// code.
+	ListFilesRestoredAlone(ctx context.Context, dir, base, commit string) ([]string, error)
 	// FindBaseBranch returns the branch into which an open pull request will be merged, or "" if that is unknown.
 	FindBaseBranch(head Commit) string
 	// HasOwnCommit returns false for a commit that only a fork has.

@@ -25,7 +25,8 @@ type Decision struct {
 	Since    time.Time    `json:",omitzero"`
 	Next     Step         `json:",omitempty"`
 
-	MayBeUnfinished bool `json:",omitempty"` // only for this reason, UnreadDatabase holds a commit without new SQL
+	AreFilesRestored bool `json:",omitempty"` // of RevertedMigration: only the code is still reverted
+	MayBeUnfinished  bool `json:",omitempty"` // only for this reason, UnreadDatabase holds a commit without new SQL
 }
 
 // Hold is the reason why a commit must not go live.

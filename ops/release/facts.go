@@ -22,6 +22,7 @@ type Facts struct {
 	Status         migrate.Status        // Files, compared with the migration history
 	Released       *migrate.MigrationSet // the files of the last release; nil if they are unknown
 	Earlier        []migrate.Status      // of the commits since the last release, the newest first
+	RestoredAlone  []migrate.Migration   // of Files: reverted since the last release, and back without their code
 	MissingObjects []string              // what the models newly need, and the database lacks
 	ModelBase      string                // the commit with which the models were compared
 
@@ -75,7 +76,7 @@ func (f Facts) NeedsEarlierCommits() bool {
 	if f.Released == nil {
 		return false
 	}
-	if len(f.Status.MissingFromFolder) > 0 {
+	if len(f.Status.MissingFromFolder)+len(f.RestoredAlone) > 0 {
 		return true
 	}
 

@@ -13,6 +13,8 @@ type SchemaChange struct {
 	File *migrate.File // nil if dbbot does not have it
 }
 
+func newSchemaChange(m migrate.Migration) SchemaChange { return SchemaChange{Name: m.Name, File: m.Up} }
+
 // Compatibility says what migrations do to code that was written without them.
 type Compatibility struct {
 	Changes     []breaking.Change

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
 )
@@ -82,10 +83,16 @@ func (d Decision) KeepKnownReason(last Decision) Decision {
 	return d
 }
 
-// hasReleasedFiles is false if dbbot cannot tell.
+// hasReleasedFiles reports whether a commit needs the schema of the last release. It is false if dbbot cannot tell, and
+// for a harmful revert whose files were restored.
 func (r *Reader) hasReleasedFiles(ctx context.Context, files migrate.MigrationSet, releasedID string) bool {
 	released, err := r.readOlderFiles(ctx, releasedID)
 	if err != nil || released == nil || len(files.Faults) > 0 || !files.HasSameFiles(*released) {
+		return false
+	}
+
+	restored, err := r.listRestoredAlone(ctx, files, releasedID)
+	if err != nil || JudgeOlderCode(ops.Map(restored, newSchemaChange)).MayBreak() {
 		return false
 	}
 

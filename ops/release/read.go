@@ -2,6 +2,7 @@ package release
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
@@ -70,6 +71,7 @@ type Reading struct {
 // use.
 type Reader struct {
 	Database string
+	Folder   migrate.Folder
 	Source   Source
 	Waiting  []WaitingCommit // the last decisions of the gate
 
@@ -211,10 +213,29 @@ func (r *Reader) compareWithHistory(
 	}
 
 	facts.Released, err = r.readOlderFiles(ctx, candidate.Released)
+	if err != nil || facts.Released == nil {
+		return err
+	}
+
+	facts.RestoredAlone, err = r.listRestoredAlone(ctx, facts.Files, facts.getReleasedID())
 	if err == nil && facts.NeedsEarlierCommits() {
 		facts.Earlier, err = r.compareOlderFiles(ctx, candidate.Earlier, history)
 	}
 	return err
+}
+
+// listRestoredAlone returns the value for Facts.RestoredAlone.
+func (r *Reader) listRestoredAlone(
+	ctx context.Context, files migrate.MigrationSet, releasedID string,
+) ([]migrate.Migration, error) {
+	if r.Folder.Repository == nil {
+		return nil, nil
+	}
+
+	paths, err := r.Folder.Repository.ListFilesRestoredAlone(ctx, r.Folder.Dir, releasedID, files.Commit.ID)
+	return ops.Filter(files.Migrations, func(m migrate.Migration) bool {
+		return m.Up != nil && slices.Contains(paths, m.Up.Path)
+	}), err
 }
 
 // readOlderFiles returns nil for a commit that is gone or lacks the folder, and an error if another attempt may help.

@@ -21,6 +21,9 @@ func findHarmfulRevert(f Facts) Decision {
 		return Decision{}
 	}
 
+	decision.AreFilesRestored = !slices.ContainsFunc(names, func(name string) bool {
+		return !slices.Contains(migrate.Names(f.RestoredAlone), name)
+	})
 	if changes := compatibility.Changes; len(changes) > 0 {
 		worst := max(slices.IndexFunc(changes, breaking.Change.BreaksOlderCode), 0)
 		decision.Effect = changes[worst].String()
@@ -35,8 +38,8 @@ func (f Facts) getReleasedID() string {
 	return f.Released.Commit.ID
 }
 
-// judgeRevert returns the applied files that the commit has removed, and what they do to its code. The commit's later
-// files count too, because they may bring a dropped column back.
+// judgeRevert returns the applied files that the commit has removed or restored alone, and what they do to its code.
+// The commit's later files count too, because they may bring a dropped column back.
 func (f Facts) judgeRevert() (reverted []string, _ Compatibility) {
 	if f.Released == nil {
 		return nil, Compatibility{}
@@ -44,8 +47,9 @@ func (f Facts) judgeRevert() (reverted []string, _ Compatibility) {
 
 	applied := f.listAppliedBefore()
 	added := omitByName(f.Files.Migrations, applied)
-	hasFile := func(m migrate.Migration) bool { return containsName(f.Files.Migrations, m) }
-	if len(f.Files.Migrations) > 0 { // the oldest files leave in a squash, which takes no code back
+	kept := omitByName(f.Files.Migrations, f.RestoredAlone)
+	hasFile := func(m migrate.Migration) bool { return containsName(kept, m) }
+	if len(kept) > 0 { // the oldest files leave in a squash, which takes no code back
 		applied = applied[findIndexOrEnd(applied, hasFile):]
 	}
 
@@ -57,9 +61,7 @@ func (f Facts) judgeRevert() (reverted []string, _ Compatibility) {
 	reverted = migrate.Names(removed)
 	later := applied[slices.Index(migrate.Names(applied), reverted[len(reverted)-1])+1:]
 	files := slices.Concat(removed, later, omitByName(added, f.Status.DeferredMigrations()))
-	all := JudgeOlderCode(ops.Map(files, func(m migrate.Migration) SchemaChange {
-		return SchemaChange{Name: m.Name, File: m.Up}
-	}))
+	all := JudgeOlderCode(ops.Map(files, newSchemaChange))
 
 	isReverted := func(name string) bool { return slices.Contains(reverted, name) }
 	return reverted, Compatibility{

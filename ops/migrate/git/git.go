@@ -39,6 +39,7 @@ type Repository struct {
 	mu             sync.Mutex
 	otherRevisions map[string]folderSnapshot // folders at other revisions than the branch, since people tend to ask for them again
 	pendingCounts  map[string]int            // of the written statuses, by commit and name
+	restoredFiles  map[folderRange][]string
 	visibility     visibility
 }
 
