@@ -54,6 +54,15 @@ func restoreOnlyFile(t *team) {
 	t.merge("fax", "2_drop_fax", dropFax)
 }
 
+func moveFolder(t *team) {
+	t.runGit("mv", "prisma", "db")
+	mergeCode(t)
+}
+
+func configureMovedFolder(t *team) {
+	Configure(t.tools.Databases, "orders", func(d *command.Database) { d.Migrations.Dir = "db/migrations" })
+}
+
 const addNote = "ALTER TABLE carts ADD note text;"
 
 var adviceCases = []adviceCase{
@@ -65,6 +74,37 @@ var adviceCases = []adviceCase{
 		hold: release.FaultyFolder, advice: "Merge a fix",
 		cause:  func(t *team) { t.merge("city", "2_city", addCity) },
 		follow: mergeAndMigrate("city", "2_city", "", "3_city", addCity),
+	},
+	{
+		hold: release.MissingFolder, tool: migrate.Prisma, advice: "set migrations.dir",
+		cause: moveFolder, follow: configureMovedFolder,
+	},
+	{
+		hold: release.MissingFolder, advice: "has no folder prisma/migrations",
+		cause: func(t *team) {
+			moveFolder(t)
+			testkit.FailOnError(t.t, os.Symlink("db", filepath.Join(t.dir, "prisma")))
+			mergeCode(t)
+		},
+		follow: configureMovedFolder,
+	},
+	{
+		hold: release.MissingFolder, tool: migrate.Supabase, advice: "restore the folder",
+		cause: func(t *team) {
+			t.writeCode("id")
+			t.merge("id", "1_carts", "", "2_drop_fax", "")
+		},
+		follow: func(t *team) { t.merge("id", "1_carts", createCarts, "2_drop_fax", dropFax) },
+	},
+	{
+		hold: release.RevertedMigration, advice: "2_drop_fax has already run",
+		cause: func(t *team) {
+			moveFolder(t)
+			t.runGit("rm", "db/migrations/2_drop_fax.up.sql")
+			mergeCode(t)
+			configureMovedFolder(t)
+		},
+		follow: func(t *team) { t.press("Accept and release") },
 	},
 	{
 		hold: release.RunningMigration, advice: "A migration is running",

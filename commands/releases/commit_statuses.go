@@ -46,9 +46,9 @@ func (c *CommitStatuses) Update(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	branch, err := gate.ReadBranch(ctx)
-	if err != nil {
-		return err
+	branch, branchErr := gate.ReadBranch(ctx)
+	if branchErr != nil && !migrate.IsFolderMissing(branchErr) {
+		return branchErr
 	}
 	if head := branch.Commit.ID; head != c.head {
 		if err := c.findWaitingCommits(ctx, head, gate.record.Gates[release.StatusGate]); err != nil {

@@ -110,6 +110,26 @@ func TestFirstSeenCommitIsNoHotfixDuringOutage(t *testing.T) {
 	}
 }
 
+func TestCommitWithoutFolderGetsStatusWithReason(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Setenv("CACHE_DIRECTORY", t.TempDir())
+	p := newGatedProject(t, situations["only code"])
+	_, err := p.checks[release.StatusGate]() // so that the cache has the folder
+	testkit.FailOnError(t, err)
+
+	p.runGit("mv", "db", "moved")
+	for range 2 { // the move, and a hotfix
+		head := p.commitAll()
+		isReleased, err := p.checks[release.StatusGate]()
+		testkit.FailOnError(t, err)
+
+		got := p.findLastStatus()
+		if isReleased || got.Commit != head || !strings.Contains(got.Description, "has no folder db") {
+			t.Errorf("got %+v, want a pending status of %s that names the folder", got, head)
+		}
+	}
+}
+
 func TestStatusHasReasonAndLinkOnlyInPrivateRepository(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Setenv("CACHE_DIRECTORY", t.TempDir())

@@ -21,6 +21,8 @@ func describeHold(d release.Decision) string {
 	switch d.Hold {
 	case release.FaultyFolder:
 		return d.Names[0]
+	case release.MissingFolder:
+		return "The commit has no folder " + names + ", so dbbot cannot tell which migrations it needs."
 	case release.UnreadDatabase:
 		if d.MayBeUnfinished {
 			return "A migration may be unfinished or undone, and dbbot cannot read the database. " + d.Detail
@@ -97,6 +99,7 @@ func describeRequest(r release.Request) string {
 // publicReasons say no more than the files of the repository show.
 var publicReasons = map[release.Hold]string{
 	release.FaultyFolder:      "The folder of migrations has a fault.",
+	release.MissingFolder:     "The folder of migrations is missing.",
 	release.OvertakenFile:     "The number of a new migration is too low.",
 	release.ReusedVersion:     "The number of a new migration was used before.",
 	release.MissingFile:       "The file of an older migration is missing.",
@@ -122,8 +125,12 @@ const acceptButton = "Accept and release"
 
 const sharedNumberFix = "If two files share a number, give a higher number to the one that has not run."
 
+const missingFolderFix = "If the folder has moved, set migrations.dir in dbbot.yml to its new place, " +
+	"and restart dbbot. Otherwise restore the folder."
+
 var fileFixes = map[release.Hold]string{
 	release.FaultyFolder:      "Merge a fix, or revert the commit. " + sharedNumberFix,
+	release.MissingFolder:     missingFolderFix,
 	release.OvertakenFile:     "Give the file a higher number.",
 	release.ReusedVersion:     "Restore the applied file under its old name, and give the new one a higher number.",
 	release.MissingFile:       "Restore what is missing. To undo its change, add a new migration.",

@@ -26,7 +26,7 @@ const (
 
 // Load reads all files of the folder once. dbbot checks, shows and runs exactly these bytes. Load reports in
 // MigrationSet.Faults what the tool would refuse. Load returns an *ops.Error if the folder cannot be read, or is larger than
-// MaxFileBytes, MaxFolderBytes and MaxFiles allow.
+// MaxFileBytes, MaxFolderBytes and MaxFiles allow. If a commit lacks the folder, the set still has that commit.
 func (f Folder) Load() (MigrationSet, error) {
 	return f.loadWithLimits(readLimits{MaxFileBytes, MaxFolderBytes, MaxFiles})
 }
@@ -44,6 +44,9 @@ func (f Folder) loadWithLimits(limits readLimits) (MigrationSet, error) {
 	}
 	if f.Repository != nil {
 		files, commit, err := f.Repository.ReadFolderOrLastKnown(f.Dir, f.Revision, f.MaxFetchWait)
+		if missing, isMissing := errors.AsType[*MissingFolderError](err); isMissing {
+			return MigrationSet{Commit: &missing.Commit}, err
+		}
 		if err != nil {
 			return MigrationSet{}, f.explainReadError(err)
 		}

@@ -15,6 +15,21 @@ import (
 // ErrNoFolder means that a commit was read, and lacks the folder.
 var ErrNoFolder = fmt.Errorf("the commit has no such folder: %w", fs.ErrNotExist)
 
+// MissingFolderError is the cause of an error about a commit that has no files in the folder.
+type MissingFolderError struct {
+	Commit Commit
+	Cause  error // ErrNoFolder, or nil if a link or a submodule has taken the folder's place
+}
+
+func (m *MissingFolderError) Error() string {
+	return "no migrations in the commit " + m.Commit.ShortID()
+}
+
+func (m *MissingFolderError) Unwrap() error { return m.Cause }
+
+// IsFolderMissing reports whether dbbot has read a commit, and found no folder in it. No other attempt can help.
+func IsFolderMissing(err error) bool { return errors.As(err, new(*MissingFolderError)) }
+
 // Push is one update of a branch, as the repository's host has recorded it. A merged pull request is one push,
 // however many commits it has.
 type Push struct {

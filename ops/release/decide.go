@@ -35,6 +35,7 @@ type Hold string
 // These holds follow from the commit's files and the database.
 const (
 	FaultyFolder      Hold = "faulty_folder"
+	MissingFolder     Hold = "missing_folder"
 	UnreadDatabase    Hold = "unread_database"
 	RunningMigration  Hold = "running_migration"
 	FailedMigration   Hold = "failed_migration"
@@ -120,6 +121,8 @@ func findUnknownFact(f Facts) Decision {
 	switch {
 	case f.Commit == "":
 		return Decision{Hold: NoCommit, Next: Promote}
+	case f.MissingDir != "":
+		return Decision{Hold: MissingFolder, Names: []string{f.MissingDir}, Next: MergeFix}
 	case f.ReadError != "":
 		return Decision{Hold: Unchecked, Detail: f.ReadError, Next: Promote}
 	case len(f.Files.Faults) > 0:
@@ -250,7 +253,8 @@ func nameAcceptedRevert(name, base string) string {
 func (h Hold) ConcernsDatabase() bool {
 	switch h {
 	case FaultyFolder, RunningMigration, FailedMigration, OvertakenFile, IgnoredFile, EditedFile, PendingMigration,
-		MissingMigration, RevertedMigration, UnreadDatabase, ReusedVersion, MissingFile, RepeatedMigration:
+		MissingMigration, RevertedMigration, UnreadDatabase, ReusedVersion, MissingFile, RepeatedMigration,
+		MissingFolder:
 		return true
 	default:
 		return false

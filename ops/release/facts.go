@@ -18,6 +18,7 @@ type Facts struct {
 	ReadError string    // why dbbot could not read the files or the database, as sentences
 	Outage    *Outage   // nil if dbbot has read the migration history
 
+	MissingDir     string // the configured folder, if the commit lacks it
 	Files          migrate.MigrationSet
 	Status         migrate.Status        // Files, compared with the migration history
 	Released       *migrate.MigrationSet // the files of the last release; nil if they are unknown

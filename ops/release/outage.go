@@ -73,7 +73,9 @@ func (f Facts) hasKnownObstacle() bool {
 	})
 }
 
-func (d Decision) isFromHistory() bool { return d.Hold.ConcernsDatabase() && d.Hold != UnreadDatabase }
+func (d Decision) isFromHistory() bool {
+	return d.Hold.ConcernsDatabase() && d.Hold != UnreadDatabase && d.Hold != MissingFolder
+}
 
 // KeepKnownReason returns the last decision about a commit if an outage only hides its reason.
 func (d Decision) KeepKnownReason(last Decision) Decision {

@@ -44,7 +44,7 @@ type Candidate struct {
 	Commit    string
 	Released  string   // for the files
 	ModelBase string   // for the models
-	Earlier   []string // between Released and Commit
+	Earlier   []string // between Released and Commit, the newest first
 
 	IsBuild        bool
 	HasLaterCommit bool
@@ -124,6 +124,10 @@ func (r *Reader) ReadFacts(ctx context.Context, candidate Candidate) (Facts, err
 	facts.ReadyAt = candidate.ReadyAt
 	facts.HasLaterCommit = candidate.HasLaterCommit
 
+	if migrate.IsFolderMissing(err) {
+		facts.MissingDir = r.Folder.Dir
+		return facts, nil
+	}
 	if reading.lacksHistory {
 		facts.Outage = r.readOutage(ctx, candidate, facts.Files)
 	}
@@ -212,7 +216,7 @@ func (r *Reader) compareWithHistory(
 		return facts.Status.UnknownReason
 	}
 
-	facts.Released, err = r.readOlderFiles(ctx, candidate.Released)
+	facts.Released, err = r.readReleasedFiles(ctx, candidate)
 	if err != nil || facts.Released == nil {
 		return err
 	}
@@ -222,6 +226,20 @@ func (r *Reader) compareWithHistory(
 		facts.Earlier, err = r.compareOlderFiles(ctx, candidate.Earlier, history)
 	}
 	return err
+}
+
+// readReleasedFiles returns the files with which a commit is compared. If the folder has moved since the last release,
+// the oldest waiting commit with the new folder stands in for that release.
+func (r *Reader) readReleasedFiles(ctx context.Context, candidate Candidate) (*migrate.MigrationSet, error) {
+	for _, commit := range slices.Backward(slices.Concat(candidate.Earlier, []string{candidate.Released})) {
+		if commit == "" {
+			break
+		}
+		if files, err := r.Source.ReadFiles(ctx, commit); !migrate.IsFolderMissing(err) {
+			return keepReadableFiles(ctx, files, err)
+		}
+	}
+	return nil, ctx.Err()
 }
 
 // listRestoredAlone returns the value for Facts.RestoredAlone.
@@ -245,6 +263,12 @@ func (r *Reader) readOlderFiles(ctx context.Context, commit string) (set *migrat
 	}
 
 	files, err := r.Source.ReadFiles(ctx, commit)
+	return keepReadableFiles(ctx, files, err)
+}
+
+func keepReadableFiles(
+	ctx context.Context, files migrate.MigrationSet, err error,
+) (set *migrate.MigrationSet, _ error) {
 	if isServiceAway(err) {
 		return nil, err
 	}

@@ -49,7 +49,7 @@ func (f Facts) judgeRevert() (reverted []string, _ Compatibility) {
 	added := omitByName(f.Files.Migrations, applied)
 	kept := omitByName(f.Files.Migrations, f.RestoredAlone)
 	hasFile := func(m migrate.Migration) bool { return containsName(kept, m) }
-	if len(kept) > 0 { // the oldest files leave in a squash, which takes no code back
+	if len(f.Files.Migrations) > 0 { // the oldest files leave in a squash, which takes no code back
 		applied = applied[findIndexOrEnd(applied, hasFile):]
 	}
 

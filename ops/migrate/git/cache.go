@@ -27,11 +27,14 @@ const (
 type folderSnapshot struct {
 	commit migrate.Commit
 	files  []byte // a ZIP archive, which serves as a file system in memory and as the cache file
+
+	missingErr error // replaces files if the commit lacks the folder; never in the cache file
 }
 
 // ReadFolderOrLastKnown reads a folder of the repository at a branch, a commit or a pull request ("#12"). For an empty revision, it reads
 // the configured branch. If the fetch fails or takes longer than maxWait, it returns the last known folder of the configured
-// branch, and sets Commit.UnreachableReason. A maxWait of 0 waits until the fetch ends.
+// branch, and sets Commit.UnreachableReason. A maxWait of 0 waits until the fetch ends. A commit without the folder
+// is an error, also on the configured branch.
 func (r *Repository) ReadFolderOrLastKnown(dir, revision string, maxWait time.Duration) (fs.FS, migrate.Commit, error) {
 	dir = path.Clean(filepath.ToSlash(dir))
 	last, isKnown := r.readFromCache(dir, revision)
@@ -42,6 +45,9 @@ func (r *Repository) ReadFolderOrLastKnown(dir, revision string, maxWait time.Du
 		ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
 		defer cancel()
 		snapshot, err := r.fetchFolder(ctx, dir, revision, last)
+		if migrate.IsFolderMissing(err) && revision != "" {
+			snapshot.missingErr, err = err, nil
+		}
 		if err == nil {
 			r.saveToCache(dir, revision, snapshot)
 		}
@@ -60,7 +66,7 @@ func (r *Repository) ReadFolderOrLastKnown(dir, revision string, maxWait time.Du
 			snapshot, _ := result.Val.(folderSnapshot)
 			return snapshot.openFiles()
 		}
-		if !canUseLast {
+		if !canUseLast || migrate.IsFolderMissing(result.Err) {
 			return nil, migrate.Commit{}, result.Err
 		}
 		unreachableReason = ops.ErrorMessageWithHint(result.Err, unreachableReason)
@@ -75,6 +81,10 @@ func (r *Repository) ReadFolderOrLastKnown(dir, revision string, maxWait time.Du
 }
 
 func (f folderSnapshot) openFiles() (fs.FS, migrate.Commit, error) {
+	if f.missingErr != nil {
+		return nil, migrate.Commit{}, f.missingErr
+	}
+
 	files, err := zip.NewReader(bytes.NewReader(f.files), int64(len(f.files)))
 	return files, f.commit, err
 }

@@ -51,6 +51,9 @@ func (r *Repository) fetchFolder(ctx context.Context, dir, revisionName string, 
 	}
 	snapshot.commit.Branch = target.name
 	entries, err := scratch.listFolderRecursively(ctx, dir)
+	if err == nil && len(entries) == 0 && dir != "." {
+		return snapshot, scratch.missingFolderError(ctx, dir, snapshot.commit)
+	}
 	if err == nil {
 		entries, err = scratch.addEmittedContracts(ctx, dir, entries)
 	}
@@ -129,9 +132,6 @@ func (s scratchRepository) listFolderRecursively(ctx context.Context, dir string
 			Hint:    "Check migrations.dir.",
 		}
 	}
-	if len(entries) == 0 && dir != "." {
-		return nil, s.missingFolderError(ctx, dir)
-	}
 	for i := range entries {
 		entries[i].path = strings.TrimPrefix(entries[i].path, prefix)
 	}
@@ -159,7 +159,7 @@ func (s scratchRepository) listTreeEntries(ctx context.Context, recursionFlag st
 }
 
 // missingFolderError returns why a folder has no files: it does not exist, it is a link, or it is in a submodule.
-func (s scratchRepository) missingFolderError(ctx context.Context, dir string) error {
+func (s scratchRepository) missingFolderError(ctx context.Context, dir string, commit migrate.Commit) error {
 	var dirAndParents []string
 	for parent := dir; parent != "."; parent = path.Dir(parent) {
 		dirAndParents = append(dirAndParents, parent)
@@ -174,17 +174,20 @@ func (s scratchRepository) missingFolderError(ctx context.Context, dir string) e
 			return &ops.Error{
 				Message: ops.PrintableName(e.path) + " is a submodule of " + s.String() + ".",
 				Hint:    "Set migrations.git.url to that repository.",
+				Cause:   &migrate.MissingFolderError{Commit: commit},
 			}
 		case linkMode:
 			return &ops.Error{
 				Message: ops.PrintableName(e.path) + " is a symbolic link in " + s.String() + ", which dbbot does not follow.",
 				Hint:    "Set migrations.dir to the folder itself.",
+				Cause:   &migrate.MissingFolderError{Commit: commit},
 			}
 		}
 	}
 	return &ops.Error{
 		Message: s.String() + " has no folder " + ops.PrintableName(dir) + ".",
-		Hint:    "Set migrations.dir to the folder inside the repository.", Cause: migrate.ErrNoFolder,
+		Hint:    "Set migrations.dir to the folder inside the repository.",
+		Cause:   &migrate.MissingFolderError{Commit: commit, Cause: migrate.ErrNoFolder},
 	}
 }
 
