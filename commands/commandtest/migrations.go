@@ -52,6 +52,11 @@ func (f *FakeMigrator) ReadHistory(context.Context, string) (apply.Server, migra
 	return f.Server, f.History, f.HistoryErr
 }
 
+// ReadStatements returns the rows of History.
+func (f *FakeMigrator) ReadStatements(context.Context, string, []string) ([]migrate.HistoryRow, error) {
+	return f.History.Rows, f.HistoryErr
+}
+
 func (f *FakeMigrator) NewSession(string) migrator.Session { return fakeSession{f} }
 
 type fakeSession struct{ migrator *FakeMigrator }

@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrator"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/release"
 	"github.com/dbbot/dbbot/ops/review/lint"
 	"github.com/dbbot/dbbot/ops/review/rehearse"
 	"github.com/dbbot/dbbot/ops/task"
@@ -45,6 +46,7 @@ type RecoveryPointReader interface {
 // Migrator reads and changes the migration histories of the configured databases, and runs migrations. Its errors are *ops.Error.
 // They wrap ops.ErrUnavailable or ops.ErrOutcomeUnclear where these apply.
 type Migrator interface {
+	release.StatementReader
 	NewSession(database string) migrator.Session
 	// ReadHistory is for callers that read nothing else of the database.
 	ReadHistory(ctx context.Context, database string) (apply.Server, migrate.History, error)

@@ -201,7 +201,8 @@ type HistoryRow struct {
 	Checksum   string
 	Finished   *time.Time // nil if the migration failed or still runs
 	RolledBack *time.Time
-	LacksName  bool // Drizzle: the table has a column for the name, but this row has none
+	Statements []string // Supabase: as they ran; only if the reader has asked for them
+	LacksName  bool     // Drizzle: the table has a column for the name, but this row has none
 }
 
 // hasFailed reports whether Prisma refuses to continue because of this row (P3009).

@@ -137,6 +137,25 @@ func (supabase) compareFolderWithHistory(v *Status) {
 // checksum in the database.
 func supabaseSum(sql []byte) string { return hexSum(removeCharacters(sql, SupabaseIgnoredCharacters)) }
 
+// HasStatementsOf reports whether a file differs from the row's statements only in comments and layout. It is false for
+// a row without statements.
+func (h HistoryRow) HasStatementsOf(file *File) bool {
+	if len(h.Statements) == 0 {
+		return false
+	}
+
+	// The CLI stores single statements, and Supabase's API the whole text.
+	applied := slices.Concat(ops.Map(h.Statements, listStatementTexts)...)
+	return slices.EqualFunc(applied, listStatementTexts(string(file.SQL)), script.HaveSameTokens)
+}
+
+// listStatementTexts splits SQL as the CLI does, but omits the parts that have only comments.
+func listStatementTexts(sql string) []string {
+	return ops.Filter(script.SplitAsSupabase(sql), func(text string) bool {
+		return ops.FirstSQLTokenOffset([]byte(text)) < len(text)
+	})
+}
+
 func removeCharacters(sql []byte, characters string) []byte {
 	if characters == "" {
 		return sql

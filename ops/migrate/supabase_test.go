@@ -135,3 +135,24 @@ func TestSupabasePlansUpAndMarksButRefusesDownAndForce(t *testing.T) {
 		t.Errorf("force: %v, want an error that the CLI has no force", err)
 	}
 }
+
+func TestSupabaseRowHasStatementsOfFileWithOtherComments(t *testing.T) {
+	t.Parallel()
+	fromCLI := HistoryRow{Statements: []string{"SELECT '-- a' -- first", "SELECT 2", "-- the end"}}
+	fromAPI := HistoryRow{Statements: []string{"SELECT '-- a';\nSELECT 2;\n"}}
+	for sql, want := range map[string]bool{
+		"-- Why; and how\nSELECT '-- a'; SELECT 2;": true,
+		"select /* a; b */ '-- a';;\r\nselect 2":    true,
+		"SELECT '-- a'; SELECT 2; -- SELECT 3;":     true,
+
+		"SELECT '-- b'; SELECT 2;":           false,
+		"SELECT '-- a'; -- SELECT 2;":        false,
+		"SELECT '-- a'; SELECT 2; SELECT 3;": false,
+	} {
+		for _, row := range []HistoryRow{fromCLI, fromAPI} {
+			if got := row.HasStatementsOf(newFile("", sql)); got != want {
+				t.Errorf("%q in %q: got %t, want %t", sql, row.Statements, got, want)
+			}
+		}
+	}
+}

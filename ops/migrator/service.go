@@ -81,6 +81,16 @@ func (s Service) ReadHistory(ctx context.Context, database string) (apply.Server
 	return session.ReadHistory(ctx)
 }
 
+// ReadStatements returns the rows of Supabase's history, with the statements of these versions.
+func (s Service) ReadStatements(ctx context.Context, database string, versions []string) ([]migrate.HistoryRow, error) {
+	conn, err := apply.Open(ctx, s.ConnectionOptions(database, approval.Request{}))
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	return conn.ReadStatements(ctx, versions)
+}
+
 func (s Service) RunReadOnly(ctx context.Context, database string, read tablerows.TxFunc) (apply.Server, error) {
 	session := s.NewSession(database)
 	defer session.Close()

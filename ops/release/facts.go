@@ -24,6 +24,7 @@ type Facts struct {
 	Released       *migrate.MigrationSet // the files of the last release; nil if they are unknown
 	Earlier        []migrate.Status      // of the commits since the last release, the newest first
 	RestoredAlone  []migrate.Migration   // of Files: reverted since the last release, and back without their code
+	AppliedRows    []migrate.HistoryRow  // only at Supabase: with the statements that ran for edited files
 	MissingObjects []string              // what the models newly need, and the database lacks
 	ModelBase      string                // the commit with which the models were compared
 

@@ -108,10 +108,17 @@ func (f Facts) listNewEdits() (names []string) {
 	return f.removeAccepted(names)
 }
 
-// hasRunWithOtherComments looks for the applied text of a file in the commits that were never released.
+// hasRunWithOtherComments looks for the applied text of a file in Supabase's history, and in the commits that were
+// never released.
 func (f Facts) hasRunWithOtherComments(m migrate.Migration) bool {
+	version := f.Status.RecordedVersion(m)
+	row, _ := ops.Find(f.AppliedRows, func(r migrate.HistoryRow) bool { return r.Version == version })
+	if row.HasStatementsOf(m.Up) {
+		return true
+	}
+
 	return slices.ContainsFunc(f.Earlier, func(earlier migrate.Status) bool {
-		applied, isApplied := f.mapByVersion(earlier.Applied)[f.Status.RecordedVersion(m)]
+		applied, isApplied := f.mapByVersion(earlier.Applied)[version]
 		return isApplied && !slices.Contains(earlier.Edited, applied.Name) && haveSameSQL(applied, m)
 	})
 }

@@ -25,6 +25,11 @@ type Source interface {
 	ListRequests(ctx context.Context) ([]Request, error)
 }
 
+// StatementReader returns the rows of Supabase's history, with the statements of some versions.
+type StatementReader interface {
+	ReadStatements(ctx context.Context, database string, versions []string) ([]migrate.HistoryRow, error)
+}
+
 // RequestLister lists requests of all commands.
 type RequestLister interface {
 	ListRequests(ctx context.Context, filter approval.Filter) ([]approval.Request, error)
@@ -70,10 +75,11 @@ type Reading struct {
 // Reader reads the facts for Decide during one check, whose commits share its readings. It is not safe for concurrent
 // use.
 type Reader struct {
-	Database string
-	Folder   migrate.Folder
-	Source   Source
-	Waiting  []WaitingCommit // the last decisions of the gate
+	Database   string
+	Folder     migrate.Folder
+	Source     Source
+	Statements StatementReader
+	Waiting    []WaitingCommit // the last decisions of the gate
 
 	SuspendsWhenIdle bool // only then it needs the next two
 	Cache            *Cache
@@ -225,7 +231,23 @@ func (r *Reader) compareWithHistory(
 	if err == nil && facts.NeedsEarlierCommits() {
 		facts.Earlier, err = r.compareOlderFiles(ctx, candidate.Earlier, history)
 	}
+	if err == nil && facts.Files.Tool == migrate.Supabase {
+		facts.AppliedRows, err = r.readStatementsOfEdits(ctx, *facts)
+	}
 	return err
+}
+
+// readStatementsOfEdits returns the value for Facts.AppliedRows. It reads nothing unless an edit would hold the commit.
+func (r *Reader) readStatementsOfEdits(ctx context.Context, facts Facts) ([]migrate.HistoryRow, error) {
+	names := facts.listNewEdits()
+	if len(names) == 0 {
+		return nil, nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
+	defer cancel()
+	edited := ops.Filter(facts.Status.Applied, func(m migrate.Migration) bool { return slices.Contains(names, m.Name) })
+	return r.Statements.ReadStatements(ctx, r.Database, ops.Map(edited, facts.Status.RecordedVersion))
 }
 
 // readReleasedFiles returns the files with which a commit is compared. If the folder has moved since the last release,

@@ -61,6 +61,18 @@ func (c *Conn) ReadHistory(ctx context.Context) (migrate.History, error) {
 	return h, nil
 }
 
+// ReadStatements returns the rows of the tool's table, with the statements of these versions. ReadHistory omits all
+// statements, because they are as large as the folder.
+func (c *Conn) ReadStatements(ctx context.Context, versions []string) ([]migrate.HistoryRow, error) {
+	source := c.historySource
+	source.StatementsOf = versions
+	reading, err := source.Read(ctx, c.Reader())
+	if err != nil {
+		return nil, c.ExplainReadError(err)
+	}
+	return reading.Rows, nil
+}
+
 func (c *Conn) explainUnreadableHistory(err *history.UnreadableError) error {
 	switch err.Obstacle {
 	case history.Denied:

@@ -19,7 +19,7 @@ func (s Source) toolFormat() format {
 	case migrate.Prisma:
 		return prismaFormat(s.ReadsFailureLog)
 	case migrate.Supabase:
-		return supabaseFormat(s.IsBrief)
+		return supabaseFormat(s.IsBrief, s.StatementsOf)
 	case migrate.Drizzle:
 		return drizzleFormat
 	}
@@ -49,7 +49,7 @@ func prismaFormat(readsLog bool) format {
 }
 
 // supabaseFormat has a row for each applied migration, with its statements instead of a checksum.
-func supabaseFormat(isBrief bool) format {
+func supabaseFormat(isBrief bool, statementsOf []string) format {
 	checksumSQL := "NULL"
 	if !isBrief {
 		checksumSQL = "encode(sha256(convert_to(translate(array_to_string(t.statements, ''), " +
@@ -57,7 +57,9 @@ func supabaseFormat(isBrief bool) format {
 	}
 	return format{
 		columns: []string{"version"}, optionalColumns: []string{"name", "statements"},
-		rowsSQL: `(SELECT json_agg(json_build_object('Version', t.version::text, 'Name', t.name, 'Checksum', ` + checksumSQL + `) ORDER BY t.version)
+		rowsSQL: `(SELECT json_agg(json_build_object('Version', t.version::text, 'Name', t.name,
+			'Statements', CASE WHEN t.version::text = ANY (` + namesSQL(statementsOf...) + `) THEN t.statements END,
+			'Checksum', ` + checksumSQL + `) ORDER BY t.version)
 			FROM (SELECT NULL::text AS name, NULL::text[] AS statements) missing, LATERAL (SELECT version, name, statements FROM {table}) t)`,
 	}
 }

@@ -44,6 +44,8 @@ type Source struct {
 	// the comparison with a folder needs them.
 	IsBrief         bool
 	ReadsFailureLog bool // sets Reading.LastFailure
+
+	StatementsOf []string // the versions whose rows get their statements; only Supabase stores them
 }
 
 // NewSource returns the source for the URL with which migrations run.
