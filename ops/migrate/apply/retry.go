@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -18,7 +19,8 @@ import (
 )
 
 const (
-	// lockRetryTimeout limits all attempts to get a lock, including the pauses in which everybody else continues.
+	// lockRetryTimeout limits the attempts after the first conflict, including the pauses in which everybody else
+	// continues. It exceeds any pause, so a second attempt always follows, however long the first one took.
 	lockRetryTimeout = 50 * time.Second
 	// The delay between two attempts doubles from minRetryDelay to maxRetryDelay. Half of each delay is random, so that
 	// two runs do not collide again.
@@ -45,7 +47,7 @@ type lockConflict struct {
 // transaction. Otherwise a guard watches each attempt, and order learns from the conflicts.
 func (r *run) retryWhileLocked(ctx context.Context, p PreparedStep, statement int, order *lockOrder, do attempt) error {
 	defer r.reportBlockerChange(nil)
-	startedAt := time.Now()
+	var firstConflictAt time.Time
 	for retry := 0; ; retry++ {
 		if order == nil {
 			r.stopGuard() // CONCURRENTLY would wait for its snapshot
@@ -69,8 +71,10 @@ func (r *run) retryWhileLocked(ctx context.Context, p PreparedStep, statement in
 			return err
 		}
 
+		now := time.Now()
+		firstConflictAt = cmp.Or(firstConflictAt, now)
 		delay := chooseRetryDelay(conflict, retry, took)
-		hasTimeLeft := time.Since(startedAt)+delay+r.lockTimeout <= r.lockRetryTimeout
+		hasTimeLeft := now.Sub(firstConflictAt)+delay+r.lockTimeout <= r.lockRetryTimeout
 		if !isUndone || !hasTimeLeft {
 			return explainConflict(conflict, retry+1, err)
 		}
