@@ -113,6 +113,14 @@ func (c Command) checkInstallation(ctx context.Context, p *terminal.Process) (ve
 	return verdict, printFindings(p, findings)
 }
 
+// splitFix gives recommended SQL its own lines. Any other fix stays on one, because its breaks may be a server's.
+func splitFix(fix ops.Text) []ops.Text {
+	if fix != nil && len(fix.Statements()) == 0 {
+		return []ops.Text{fix}
+	}
+	return fix.Lines()
+}
+
 // printFindings prints the findings, and returns exit code 1 if one of them is critical. Findings contain texts of servers:
 // a role's name may hold line breaks, and an error a password, so printFindings escapes and redacts all of them.
 func printFindings(p *terminal.Process, findings []ops.Finding) (exitCodeIfCritical error) {
@@ -123,8 +131,11 @@ func printFindings(p *terminal.Process, findings []ops.Finding) (exitCodeIfCriti
 	}
 	for _, f := range findings {
 		fmt.Fprintf(p.Stdout, "%-*s  %-8s  %s\n", width, f.Title, severityLabels[f.Severity], ops.Printable(ops.Redact(f.Summary), terminal.MaxLineLength))
-		if f.Fix != nil {
-			fmt.Fprintf(p.Stdout, "%-*s            → %s\n", width, "", ops.Printable(f.Fix.Verbatim(), maxFixLength))
+		marker := "→"
+		for _, line := range splitFix(f.Fix) {
+			text := ops.Printable(line.Verbatim(), maxFixLength)
+			fmt.Fprintf(p.Stdout, "%-*s            %s %s\n", width, "", marker, text)
+			marker = " "
 		}
 		if f.Why != "" {
 			fmt.Fprintf(p.Stdout, "%-*s            (%s)\n", width, "", ops.Printable(ops.Redact(f.Why), terminal.MaxLineLength))

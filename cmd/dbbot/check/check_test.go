@@ -147,6 +147,22 @@ func TestCheckOutputEscapesControlCharactersAndRedactsPasswords(t *testing.T) {
 	}
 }
 
+func TestCheckPrintsEachLineOfFixOnItsOwn(t *testing.T) {
+	t.Parallel()
+	const next = "\n              "
+	for want, fix := range map[string]ops.Text{
+		"→ Run:" + next + "SELECT 1;" + next + "Or wait.\n": ops.Textf("Run:\n%v\nOr wait.", ops.SQL("SELECT 1")),
+		"→ SELECT 1;" + next + "SELECT 2;\n":                ops.SQL("SELECT 1", "SELECT 2"),
+		`→ TABLE "a\u000ab";` + "\n":                        ops.SQL("TABLE \"a\nb\""),
+	} {
+		var out bytes.Buffer
+		err := printFindings(&terminal.Process{Stdout: &out}, []ops.Finding{{Fix: fix}})
+		if err != nil || !strings.HasSuffix(out.String(), want) {
+			t.Errorf("got %q, %v, want the end %q", out.String(), err, want)
+		}
+	}
+}
+
 // The findings about Redis name the server and its problems. None is worse than a warning.
 func TestCheckReportsRedisVersionAndEvictionPolicy(t *testing.T) {
 	t.Parallel()
