@@ -252,7 +252,7 @@ func (t Tools) runDeploymentChange(ctx context.Context, request approval.Request
 	if history := t.ReadSchemaHistory(ctx, app.Target); history.Fault == nil {
 		if later := history.migrationsSince(request.RequestedAt); later.HasCertainBreak() {
 			return answer.View{}, &ops.Error{
-				Message: "A migration has run since this request. " + later.Changes[0].String() +
+				Message: "A migration has run since this request. " + later.Breaks[0].Sentence +
 					" Nothing was changed.",
 				Hint: "Request it again to see the new plan.",
 			}

@@ -11,8 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
-	"github.com/dbbot/dbbot/ops/release"
-	"github.com/dbbot/dbbot/ops/review/lint/breaking"
+	"github.com/dbbot/dbbot/ops/release/oldercode"
 )
 
 // SchemaHistory lists the migrations that ran on an application's database, in the order in which they ran.
@@ -114,18 +113,24 @@ func (s *SchemaHistory) insertByTime(file appliedFile) {
 
 // laterMigrations are the migrations that ran after the code of a deployment was written, and their effects on that code.
 type laterMigrations struct {
-	release.Compatibility
+	oldercode.Compatibility
 	Names           []string
-	PossibleBreaks  []breaking.Change // from files that may have run earlier, because their time is unknown; the newest first
+	PossibleBreaks  []oldercode.Break // from files without a time, which may have run earlier; the newest first
 	hasUndatedFiles bool              // there are files whose time is unknown
 	fault           error             // why the migrations could not be determined
 }
 
-// addFilesAndBreakingChanges adds files that certainly ran later, and finds their breaking changes.
-func (l *laterMigrations) addFilesAndBreakingChanges(files []appliedFile) {
-	l.Names = ops.Map(files, func(f appliedFile) string { return f.Name })
-	l.Compatibility = release.JudgeOlderCode(ops.Map(files, func(f appliedFile) release.SchemaChange {
-		return release.SchemaChange{Name: f.Name, File: f.File}
+// addLaterFiles adds files that certainly ran later, and what they do to older code.
+func (s SchemaHistory) addLaterFiles(later *laterMigrations, files []appliedFile) {
+	later.Names = ops.Map(files, func(f appliedFile) string { return f.Name })
+
+	earlier := s.migrations.Set.Migrations
+	isLater := func(m migrate.Migration) bool { return slices.Contains(later.Names, m.Name) }
+	if i := slices.IndexFunc(earlier, isLater); i >= 0 {
+		earlier = earlier[:i]
+	}
+	later.Compatibility = oldercode.Judge(earlier, ops.Map(files, func(f appliedFile) oldercode.Step {
+		return oldercode.Step{Name: f.Name, File: f.File}
 	}))
 }
 
@@ -141,7 +146,7 @@ func (s SchemaHistory) migrationsUnknownTo(d vercel.Deployment) (later laterMigr
 		return later
 	}
 	inCommit, inDatabase := migrate.Names(files.Set.Migrations), migrate.Names(s.migrations.Status.Applied)
-	later.addFilesAndBreakingChanges(ops.Filter(s.Applied, func(f appliedFile) bool {
+	s.addLaterFiles(&later, ops.Filter(s.Applied, func(f appliedFile) bool {
 		wasReverted := f.isDown && !slices.Contains(inDatabase, f.Name)
 		return slices.Contains(inCommit, f.Name) == wasReverted
 	}))
@@ -162,12 +167,12 @@ func (s SchemaHistory) migrationsSince(since time.Time) (later laterMigrations) 
 			certain = append(certain, f)
 		case isUndated && !slices.ContainsFunc(s.Applied[i:], isBefore):
 			var possible laterMigrations
-			possible.addFilesAndBreakingChanges([]appliedFile{f})
+			s.addLaterFiles(&possible, []appliedFile{f})
 			later.hasUndatedFiles = true
-			later.PossibleBreaks = append(possible.Changes, later.PossibleBreaks...)
+			later.PossibleBreaks = append(possible.Breaks, later.PossibleBreaks...)
 		}
 	}
-	later.addFilesAndBreakingChanges(certain)
+	s.addLaterFiles(&later, certain)
 	return later
 }
 
@@ -209,7 +214,7 @@ func (s SchemaHistory) compatibilitySection(d vercel.Deployment) answer.Section 
 	default:
 		section.Summary = append(answer.PlainText(ran+" and dropped nothing that the build may use: "), answer.LiteralNames(later.Names)...)
 	}
-	section.Lines = breakingChangeLines(later.Changes, maxShownBreaks)
+	section.Lines = breakingChangeLines(later.Breaks, maxShownBreaks)
 	if len(later.UnreadFiles) > 0 {
 		unread := append(answer.PlainText("Could not read everything. Check these files yourself: "),
 			answer.LiteralNames(later.UnreadFiles)...)
@@ -227,6 +232,7 @@ func (s SchemaHistory) compatibilitySection(d vercel.Deployment) answer.Section 
 	return section
 }
 
-func breakingChangeLines(breaks []breaking.Change, maxLines int) []answer.Text {
-	return answer.TruncateLines(maxLines, ops.Map(breaks, func(b breaking.Change) answer.Text { return answer.PlainText(b.String()) }), "… %d more")
+func breakingChangeLines(breaks []oldercode.Break, maxLines int) []answer.Text {
+	lines := ops.Map(breaks, func(b oldercode.Break) answer.Text { return answer.PlainText(b.Sentence) })
+	return answer.TruncateLines(maxLines, lines, "… %d more")
 }

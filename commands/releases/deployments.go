@@ -232,9 +232,10 @@ func (a AppReleases) deploymentSection(d vercel.Deployment) answer.Section {
 	if !canBeLive || a.Schema.Fault != nil || a.isNewerThanLive(d) {
 		return section
 	}
-	breaks := a.Schema.migrationsUnknownTo(d).Changes
+	breaks := a.Schema.migrationsUnknownTo(d).Breaks
 	if len(breaks) > 1 {
-		section.Lines = append(section.Lines, answer.Textf("%s And %d similar changes.", breaks[0], len(breaks)-1))
+		summary := answer.Textf("%s And %d similar changes.", breaks[0].Sentence, len(breaks)-1)
+		section.Lines = append(section.Lines, summary)
 	} else {
 		section.Lines = append(section.Lines, breakingChangeLines(breaks, 1)...)
 	}

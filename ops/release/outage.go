@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/release/oldercode"
 )
 
 // Outage is what dbbot knows about a commit while it cannot read the migration history.
@@ -94,7 +95,8 @@ func (r *Reader) hasReleasedFiles(ctx context.Context, files migrate.MigrationSe
 	}
 
 	restored, err := r.listRestoredAlone(ctx, files, releasedID)
-	if err != nil || JudgeOlderCode(ops.Map(restored, newSchemaChange)).MayBreak() {
+	steps := ops.Map(restored, oldercode.NewStep)
+	if err != nil || oldercode.Judge(omitByName(files.Migrations, restored), steps).MayBreak() {
 		return false
 	}
 

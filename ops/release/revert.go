@@ -6,7 +6,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/review/lint/breaking"
+	"github.com/dbbot/dbbot/ops/release/oldercode"
 )
 
 // findHarmfulRevert treats a revert as a rollback: the code goes back, and the database does not.
@@ -21,12 +21,9 @@ func findHarmfulRevert(f Facts) Decision {
 		return Decision{}
 	}
 
-	decision.AreFilesRestored = !slices.ContainsFunc(names, func(name string) bool {
-		return !slices.Contains(migrate.Names(f.RestoredAlone), name)
-	})
-	if changes := compatibility.Changes; len(changes) > 0 {
-		worst := max(slices.IndexFunc(changes, breaking.Change.BreaksOlderCode), 0)
-		decision.Effect = changes[worst].String()
+	decision.AreFilesRestored = len(ops.Filter(names, f.isRestoredAlone)) == len(names)
+	if len(compatibility.Breaks) > 0 {
+		decision.Effect = compatibility.Breaks[0].Sentence
 	}
 	return decision
 }
@@ -40,9 +37,9 @@ func (f Facts) getReleasedID() string {
 
 // judgeRevert returns the applied files that the commit has removed or restored alone, and what they do to its code.
 // The commit's later files count too, because they may bring a dropped column back.
-func (f Facts) judgeRevert() (reverted []string, _ Compatibility) {
+func (f Facts) judgeRevert() (reverted []string, _ oldercode.Compatibility) {
 	if f.Released == nil {
-		return nil, Compatibility{}
+		return nil, oldercode.Compatibility{}
 	}
 
 	applied := f.listAppliedBefore()
@@ -55,19 +52,38 @@ func (f Facts) judgeRevert() (reverted []string, _ Compatibility) {
 
 	removed := ops.Filter(applied, func(m migrate.Migration) bool { return !hasFile(m) && !containsSQL(added, m) })
 	if len(removed) == 0 {
-		return nil, Compatibility{}
+		return nil, oldercode.Compatibility{}
 	}
 
 	reverted = migrate.Names(removed)
 	later := applied[slices.Index(migrate.Names(applied), reverted[len(reverted)-1])+1:]
 	files := slices.Concat(removed, later, omitByName(added, f.Status.DeferredMigrations()))
-	all := JudgeOlderCode(ops.Map(files, newSchemaChange))
+	return reverted, f.judgeRevertedFiles(reverted, files)
+}
 
+// judgeRevertedFiles returns what remains of the reverted files' effect after all files. If dbbot cannot read a
+// restored file, it takes a new migration for the one that undoes it.
+func (f Facts) judgeRevertedFiles(reverted []string, files []migrate.Migration) oldercode.Compatibility {
 	isReverted := func(name string) bool { return slices.Contains(reverted, name) }
-	return reverted, Compatibility{
-		Changes:     ops.Filter(all.Changes, func(c breaking.Change) bool { return isReverted(c.Migration) }),
-		UnreadFiles: ops.Filter(all.UnreadFiles, isReverted),
+	steps := ops.Map(files, func(m migrate.Migration) oldercode.Step {
+		step := oldercode.NewStep(m)
+		step.IsRepair = !isReverted(m.Name) && !containsName(f.Released.Migrations, m)
+		return step
+	})
+	all := oldercode.Judge(omitByName(f.Released.Migrations, files), steps)
+
+	hasRepair := slices.ContainsFunc(steps, func(s oldercode.Step) bool { return s.IsRepair })
+	return oldercode.Compatibility{
+		Breaks: ops.Filter(all.Breaks, func(b oldercode.Break) bool { return isReverted(b.Migration) }),
+		UnreadFiles: ops.Filter(all.UnreadFiles, func(name string) bool {
+			isUndone := hasRepair && f.isRestoredAlone(name)
+			return isReverted(name) && !isUndone
+		}),
 	}
+}
+
+func (f Facts) isRestoredAlone(name string) bool {
+	return slices.Contains(migrate.Names(f.RestoredAlone), name)
 }
 
 // listAppliedBefore returns the applied files of the last release, and then those of the commits since.

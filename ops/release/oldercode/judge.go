@@ -1,0 +1,81 @@
+// Package oldercode judges whether code still works after migrations that it does not know, for reverts and rollbacks.
+// Read judge.go first. Package breaking follows the names, and tracker.go the keys, defaults and views.
+//
+// Its tests are in ops/release.
+package oldercode
+
+import (
+	"slices"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/review/lint/breaking"
+)
+
+// Step is a file that has run, up or down.
+type Step struct {
+	Name string
+	File *migrate.File // nil if dbbot does not have it
+
+	// IsRepair means that the file came with the older code. What it defines again therefore fits that code.
+	IsRepair bool
+}
+
+// NewStep returns the step that applies a migration.
+func NewStep(m migrate.Migration) Step { return Step{Name: m.Name, File: m.Up} }
+
+// Break is one reason why older code may fail.
+type Break struct {
+	Migration string
+	Sentence  string
+	IsCertain bool // code that uses the object fails
+}
+
+// Compatibility says what migrations do to code that was written without them.
+type Compatibility struct {
+	Breaks      []Break  // the certain ones first
+	UnreadFiles []string // they are missing, or dbbot could not parse them
+}
+
+// Judge returns the net effect of steps, in the order in which they ran. earlier has the migrations before them, which
+// tell what a dropped index or constraint was. It may be empty.
+func Judge(earlier []migrate.Migration, steps []Step) (c Compatibility) {
+	var applied []breaking.AppliedFile
+	tracker := newTracker(earlier)
+	for _, step := range steps {
+		if step.File == nil {
+			c.UnreadFiles = append(c.UnreadFiles, step.Name)
+			continue
+		}
+		applied = append(applied, breaking.AppliedFile{Name: step.Name, SQL: step.File.SQL})
+		tracker.trackStep(step)
+	}
+
+	changes, unread := breaking.FindChanges(applied)
+	c.UnreadFiles = append(c.UnreadFiles, unread...)
+
+	changes = slices.DeleteFunc(changes, tracker.overrules)
+	c.Breaks = sortBreaks(slices.Concat(ops.Map(changes, newBreak), tracker.listBreaks()))
+	return c
+}
+
+func newBreak(change breaking.Change) Break {
+	return Break{Migration: change.Migration, Sentence: change.String(), IsCertain: change.BreaksOlderCode()}
+}
+
+// sortBreaks puts the certain breaks first, and removes repeats.
+func sortBreaks(all []Break) (sorted []Break) {
+	certain := ops.Filter(all, func(b Break) bool { return b.IsCertain })
+	for _, found := range slices.Concat(certain, all) {
+		if !slices.Contains(sorted, found) {
+			sorted = append(sorted, found)
+		}
+	}
+	return sorted
+}
+
+// HasCertainBreak reports whether code fails that uses a changed object.
+func (c Compatibility) HasCertainBreak() bool { return len(c.Breaks) > 0 && c.Breaks[0].IsCertain }
+
+// MayBreak reports whether people must decide. It is false only if dbbot has read all files, and found nothing.
+func (c Compatibility) MayBreak() bool { return len(c.Breaks)+len(c.UnreadFiles) > 0 }
