@@ -17,13 +17,13 @@ type monthCommit struct {
 	hasIgnoredFile bool
 	isChecked      bool // dbbot has had the time to compare it with the database
 	isFromOutage   bool
-	acceptedDrops  []int // spare columns that it uses, and that people have dropped at their own risk
+	acceptedDrops  []int // spare objects that it uses, and that people have changed at their own risk
 }
 
 // ignoredTable is also the name of the file that would create it, if that name had a version.
 const ignoredTable = "forgotten_version"
 
-// formatStatements uses the tables of the commit's files, and each spare column that they do not drop.
+// formatStatements uses the tables of the commit's files, and each spare object that they do not change.
 func (mc monthCommit) formatStatements() string {
 	var inserts string
 	for _, file := range mc.files {
@@ -33,6 +33,9 @@ func (mc monthCommit) formatStatements() string {
 	}
 	if mc.hasIgnoredFile {
 		inserts += "INSERT INTO " + ignoredTable + " DEFAULT VALUES;"
+	}
+	for _, spare := range listSpareRelations(slices.Concat(mc.acceptedDrops, listRemovals(mc.files))) {
+		inserts += findRemoval(spare).useSQL
 	}
 
 	columns := "name"

@@ -43,6 +43,20 @@ func (m *month) commit() {
 	m.commits = append(m.commits, commit)
 }
 
+// moveFolder expects a notice about the waiting commit, and follows its advice.
+func (m *month) moveFolder() {
+	shop, oldFolder := &m.world.Shop, m.tool.folder
+	m.tool.folder = "packages/" + oldFolder
+	shop.Dir = filepath.Join(shop.Repository, m.tool.folder)
+	testkit.FailOnError(m.t, os.MkdirAll(filepath.Dir(shop.Dir), 0o700))
+	shop.RunGit(m.t, "mv", oldFolder, m.tool.folder)
+	m.commit()
+
+	m.tickUntil("a notice names the folder", func() bool { return m.isHeadHeldFor(oldFolder, "migrations.dir") })
+	m.editConfig(oldFolder, m.tool.folder)
+	m.restart()
+}
+
 func (m *month) deferDrops() {
 	m.createRequest("migrate defer", func() { m.typeCommand(m.after.lead, "migrate defer shop") })
 	m.approvals = append(m.approvals, m.findLastRequest("migrate defer")+" ") // a lead needs no approval
@@ -102,6 +116,7 @@ func (m *month) approveMigrations() {
 
 	request := m.findLastRequest("migrate up")
 	m.acceptWarnings(request, `(Live code|fails?: column).*\b`, listDrops(m.before.pending))
+	m.acceptDrops(listRemovals(m.after.applied[len(m.before.applied):])...)
 	m.approveRequest(request)
 }
 
@@ -117,7 +132,7 @@ func (m *month) expireRequest() {
 
 func (m *month) migrateWithTool() {
 	files := m.after.applied[len(m.before.applied):]
-	m.acceptDrops(listDrops(files)...)
+	m.acceptDrops(slices.Concat(listDrops(files), listRemovals(files))...)
 	for _, file := range files {
 		m.exec(m.app, file.sql(), m.tool.formatHistoryRow(file))
 	}

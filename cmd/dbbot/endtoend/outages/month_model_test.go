@@ -13,6 +13,7 @@ type monthModel struct {
 	requestedCount   int // the open request has this many of the first pending files
 	mergeCount       int
 	lossyCount       int
+	removalCount     int
 	deferred         []monthFile // they may have run since
 	isCardDeferrable bool        // only the drops of the last request held its commit
 	hasFailedRun     bool        // the last request that ran has not succeeded
@@ -45,6 +46,9 @@ const (
 	dueBackupEvent      = "a backup is due"
 	harmlessEvent       = "merge a harmless file"
 	lossyEvent          = "merge a lossy file"
+	removalEvent        = "merge the removal of a key, a default or a column of a view"
+	moveEvent           = "move the folder"
+	toolEvent           = "migrate with the tool"
 	failingEvent        = "merge a failing file"
 	correctEvent        = "correct a file"
 	revertEvent         = "revert a file"
@@ -76,6 +80,7 @@ var monthEvents = []monthEvent{
 
 	{harmlessEvent, 6, monthModel.canMerge, mergeFile(harmlessFile), (*month).commitFiles},
 	{lossyEvent, 3, monthModel.canMergeLossy, mergeFile(lossyFile), (*month).commitFiles},
+	{removalEvent, 4, monthModel.canMergeRemoval, (*monthModel).mergeRemoval, (*month).commitFiles},
 	{failingEvent, 2, monthModel.canMerge, mergeFile(failingFile), (*month).commitFiles},
 	{correctEvent, 3, monthModel.hasPending, (*monthModel).correctFile, (*month).commitFiles},
 	{revertEvent, 2, monthModel.hasPending, (*monthModel).revertFile, (*month).commitFiles},
@@ -85,6 +90,7 @@ var monthEvents = []monthEvent{
 	{"defer the drops", 20, monthModel.canDefer, (*monthModel).deferDrops, (*month).deferDrops},
 	{deferCardEvent, 20, monthModel.canDeferCard, (*monthModel).deferCard, (*month).deferCard},
 	{revertAppliedEvent, 8, monthModel.canRevertApplied, nil, (*month).revertAppliedFile},
+	{moveEvent, 2, monthModel.isReleased, nil, (*month).moveFolder},
 	{rollbackEvent, 4, monthModel.isReleased, nil, (*month).rollBackAndPromote},
 
 	{buttonEvent, 14, monthModel.canPressRequest, (*monthModel).request, (*month).requestByButton},
@@ -94,7 +100,7 @@ var monthEvents = []monthEvent{
 	{expiryEvent, 5, monthModel.canDecide, endRequest("expired"), (*month).expireRequest},
 	{"kill after the first file", 2, monthModel.canRunFirstFile, (*monthModel).runFirstFile, (*month).killDuringMigration},
 
-	{"migrate with the tool", 2, monthModel.canUseTool, (*monthModel).runTool, (*month).migrateWithTool},
+	{toolEvent, 2, monthModel.canUseTool, (*monthModel).runTool, (*month).migrateWithTool},
 	{"edit the schema by hand", 2, monthModel.isWorking, (*monthModel).editSchema, (*month).editSchema},
 	{"a new password", 2, monthModel.isWorking, nil, (*month).changePassword},
 	{"another lead", 2, nil, (*monthModel).replaceLead, (*month).replaceLead},
@@ -134,7 +140,7 @@ func (m monthModel) countRunnable() int {
 
 func mergeFile(kind fileKind) func(*monthModel, *rapid.T) {
 	return func(m *monthModel, _ *rapid.T) {
-		m.pending = append(m.pending, monthFile{number: m.mergeCount + 1, kind: kind, spareColumn: m.lossyCount})
+		m.pending = append(m.pending, monthFile{number: m.mergeCount + 1, kind: kind, spare: m.lossyCount})
 		m.mergeCount++
 		if kind == lossyFile {
 			m.lossyCount++

@@ -29,7 +29,9 @@ func (ms monthStep) String() string {
 
 // Events may overlap if their result does not depend on who is faster.
 var (
-	additions   = []string{harmlessEvent, lossyEvent, failingEvent, ignoredEvent, hotfixEvent, secondInstanceEvent}
+	additions = []string{
+		harmlessEvent, lossyEvent, removalEvent, failingEvent, ignoredEvent, hotfixEvent, secondInstanceEvent,
+	}
 	quietEvents = slices.Concat(additions, []string{correctEvent, revertEvent, revertIgnoredEvent, expiryEvent})
 
 	// busyEvents begin a command or a run. Only additions may follow them early.

@@ -73,7 +73,8 @@ const (
 	initialFile  fileKind = "initial"
 	harmlessFile fileKind = "harmless"
 	lossyFile    fileKind = "lossy"
-	failingFile  fileKind = "failing" // only on a database with rows
+	removingFile fileKind = "removing" // a key, a default or a column of a view
+	failingFile  fileKind = "failing"  // only on a database with rows
 
 	// spareColumnCount is the number of columns with values that lossy files can drop.
 	spareColumnCount = 10
@@ -82,7 +83,7 @@ const (
 type monthFile struct {
 	number, revision int
 	kind             fileKind
-	spareColumn      int // which a lossy file drops
+	spare            int // the column that a lossy file drops, or the relation of a removal
 }
 
 func (mf monthFile) String() string  { return fmt.Sprintf("%s_%d_%d", mf.kind, mf.number, mf.revision) }
@@ -97,7 +98,9 @@ func (mf monthFile) sql() string {
 	case harmlessFile:
 		return fmt.Sprintf("CREATE TABLE %s (id serial PRIMARY KEY);\nALTER TABLE %[1]s ENABLE ROW LEVEL SECURITY;", mf) + recordSQL
 	case lossyFile:
-		return "ALTER TABLE customers DROP COLUMN " + formatSpareColumn(mf.spareColumn) + ";"
+		return "ALTER TABLE customers DROP COLUMN " + formatSpareName(mf.spare) + ";"
+	case removingFile:
+		return findRemoval(mf.spare).removeSQL + recordSQL
 	case failingFile:
 		return fmt.Sprintf("CREATE UNIQUE INDEX %s ON customers (name);", mf) + recordSQL
 	}
@@ -106,15 +109,20 @@ func (mf monthFile) sql() string {
 	for _, column := range listSpareColumns(nil) {
 		columns += ", " + column + " float DEFAULT random()"
 	}
-	return "CREATE TABLE customers (" + columns + ");\nCREATE TABLE runs (id serial PRIMARY KEY, file text);"
+
+	sql := "CREATE TABLE customers (" + columns + ");\nCREATE TABLE runs (id serial PRIMARY KEY, file text);"
+	for _, spare := range listSpareRelations(nil) {
+		sql += "\n" + findRemoval(spare).createSQL
+	}
+	return sql
 }
 
-func formatSpareColumn(number int) string { return "spare_" + strconv.Itoa(number) }
+func formatSpareName(number int) string { return "spare_" + strconv.Itoa(number) }
 
 func listSpareColumns(omitted []int) (names []string) {
 	for number := range spareColumnCount {
 		if !slices.Contains(omitted, number) {
-			names = append(names, formatSpareColumn(number))
+			names = append(names, formatSpareName(number))
 		}
 	}
 	return names
@@ -123,7 +131,7 @@ func listSpareColumns(omitted []int) (names []string) {
 func listDrops(files []monthFile) (spareColumns []int) {
 	for _, file := range files {
 		if file.kind == lossyFile {
-			spareColumns = append(spareColumns, file.spareColumn)
+			spareColumns = append(spareColumns, file.spare)
 		}
 	}
 	return spareColumns

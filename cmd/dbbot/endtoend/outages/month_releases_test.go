@@ -32,7 +32,7 @@ func (m *month) checkLiveCommit() (harm []string) {
 func (m *month) acceptWarnings(request, pattern string, columns []int) {
 	for _, card := range m.listCards(request) {
 		for _, column := range columns {
-			warning := regexp.MustCompile(pattern + formatSpareColumn(column) + `\b`)
+			warning := regexp.MustCompile(pattern + formatSpareName(column) + `(\b|_key)`)
 			if warning.MatchString(programtest.MessageText(card)) {
 				m.acceptDrops(column)
 			}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/ops/testkit"
 )
 
@@ -16,26 +17,40 @@ import (
 func (m monthModel) isReleased() bool       { return m.isWorking() && !m.hasPending() && !m.hasIgnoredFile }
 func (m monthModel) canRevertApplied() bool { return m.isReleased() && len(m.applied) > 0 }
 
-// revertAppliedFile expects that the revert of a harmless file goes live, and that of a drop waits with a notice.
+// revertAppliedFile expects that the revert of a harmless file goes live. Any other waits with a notice, also after
+// only its file is restored.
 func (m *month) revertAppliedFile() {
 	last := len(m.after.applied) - 1
 	file := m.after.applied[last]
-	testkit.FailOnError(m.t, os.Remove(filepath.Join(m.world.Shop.Dir, file.name()+m.tool.fileSuffix)))
-	m.commit()
-	m.commits[len(m.commits)-1].files = m.after.applied[:last]
-
-	m.tickUntil("the revert is live if it is harmless, and otherwise explained", func() bool {
-		if file.kind != lossyFile {
-			return m.isHeadLive()
-		}
-		return slices.ContainsFunc(m.listHoldNotices(), func(notice string) bool {
-			return strings.Contains(notice, file.name()) &&
-				strings.Contains(notice, formatSpareColumn(file.spareColumn))
+	commitOlderCode := func() {
+		m.commit()
+		m.commits[len(m.commits)-1].files = m.after.applied[:last]
+		m.tickUntil("the revert is live if it is harmless, and otherwise explained", func() bool {
+			if file.kind == harmlessFile {
+				return m.isHeadLive()
+			}
+			return m.isHeadHeldFor(file.name(), formatSpareName(file.spare))
 		})
-	})
+	}
+
+	olderCode := filepath.Join(m.world.Shop.Repository, "older.js")
+	programtest.WriteFile(m.t, olderCode, "// before "+file.name())
+	testkit.FailOnError(m.t, os.Remove(filepath.Join(m.world.Shop.Dir, file.name()+m.tool.fileSuffix)))
+	commitOlderCode()
 
 	m.world.Shop.WriteFile(m.t, file.name()+m.tool.fileSuffix, file.sql())
+	commitOlderCode()
+
+	testkit.FailOnError(m.t, os.Remove(olderCode))
 	m.commit()
+}
+
+// isHeadHeldFor reports whether a notice names the newest commit, and has all these words.
+func (m *month) isHeadHeldFor(words ...string) bool {
+	words = append(words, m.commits[len(m.commits)-1].build.Message)
+	return slices.ContainsFunc(m.listHoldNotices(), func(notice string) bool {
+		return !slices.ContainsFunc(words, func(word string) bool { return !strings.Contains(notice, word) })
+	})
 }
 
 // rollBackAndPromote merges a hotfix in between. Without Vercel, dbbot has no rollback.
@@ -53,6 +68,7 @@ func (m *month) rollBackAndPromote() {
 	}
 	rollback := m.requestDeployment("deploy rollback")
 	m.acceptWarnings(rollback, regexp.QuoteMeta("may use customers."), listDrops(m.after.applied))
+	m.acceptWarnings(rollback, "This code .*", listRemovals(m.after.applied))
 	m.approveRequest(rollback)
 	m.waitUntilIdle()
 

@@ -30,13 +30,16 @@ var fixedMonths = map[int][]string{
 		approveEvent, earlyPrefix + hotfixEvent,
 		buttonEvent, approveEvent,
 		correctEvent, earlyPrefix + killEvent,
-		"migrate with the tool", rollbackEvent, "a new password", deletionEvent,
+		toolEvent, rollbackEvent, "a new password", deletionEvent,
+		removalEvent, buttonEvent, approveEvent, rollbackEvent, revertAppliedEvent,
+		removalEvent, toolEvent, revertAppliedEvent,
+		removalEvent, buttonEvent, approveEvent, moveEvent, revertAppliedEvent,
 	},
 	19: { // Neon, golang-migrate, commit statuses
 		dueBackupEvent, earlyPrefix + secondInstanceEvent, earlyPrefix + harmlessEvent,
 		commandEvent, expiryEvent, hotfixEvent,
 		revertEvent, earlyPrefix + lossyEvent, "defer the drops",
-		buttonEvent, "another lead", approveEvent, revertAppliedEvent, deletionEvent, deletionEvent,
+		buttonEvent, "another lead", approveEvent, revertAppliedEvent, moveEvent, deletionEvent, deletionEvent,
 		"the older instance stops", outageEvent, hotfixEvent, outageEndEvent, "edit the schema by hand",
 	},
 	17: { // Supabase, its tool, staged builds
