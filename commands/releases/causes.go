@@ -265,7 +265,7 @@ func (s SchemaHistory) findMigrationBehindError(message string) (migration, effe
 		for _, change := range file.BreakingChanges() {
 			table, column, _ := strings.Cut(strings.ToLower(change.Object), ".")
 			isDropped := missing != nil && missing[3] == column && strings.HasPrefix(table, missing[2])
-			if isDropped || change.ExplainsError(message) {
+			if isDropped || explainsError(change, message) {
 				return file.Name, change.Summary(), true
 			}
 		}
