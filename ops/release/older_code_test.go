@@ -95,6 +95,8 @@ var changesByEffect = map[string][]string{
 		"DROP TABLE IF EXISTS users CASCADE; CREATE TABLE users (id int)",
 	},
 	"rows to carts that PostgreSQL refuses": {
+		"ALTER TABLE carts ADD CONSTRAINT c CHECK (id > 0)",
+		"CREATE UNIQUE INDEX ON carts (state)",
 		addTag + "ALTER TABLE carts ADD UNIQUE NULLS NOT DISTINCT (tag)",
 		addTag + "ALTER TABLE carts ADD PRIMARY KEY (tag)",
 		addTag + "ALTER TABLE carts ADD CHECK (tag IS NOT NULL)",

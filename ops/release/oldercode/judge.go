@@ -54,7 +54,7 @@ func Judge(earlier []migrate.Migration, steps []Step) (c Compatibility) {
 	changes, unread := breaking.FindChanges(applied)
 	c.UnreadFiles = append(c.UnreadFiles, unread...)
 
-	changes = slices.DeleteFunc(changes, tracker.overrules)
+	changes = slices.DeleteFunc(changes, tracker.isRepaired)
 	c.Breaks = sortBreaks(slices.Concat(ops.Map(changes, newBreak), tracker.listBreaks()))
 	return c
 }

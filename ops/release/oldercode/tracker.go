@@ -245,12 +245,9 @@ func (t *tracker) removePart(p part, mayBeMissing bool) {
 	t.removed = append(t.removed, changedPart{part: p, migration: t.step.Name, isPrecaution: isPrecaution})
 }
 
-// overrules reports whether the tracker knows better than package breaking: about each new constraint, and about what a
-// repair has changed back.
-func (t *tracker) overrules(change breaking.Change) bool {
+// isRepaired reports whether a repair has changed a type or an enum's value back. Package breaking sees the rest.
+func (t *tracker) isRepaired(change breaking.Change) bool {
 	switch change.Kind {
-	case breaking.Constrained:
-		return true
 	case breaking.Retyped:
 		return slices.Contains(t.repairedTypes, change.Object)
 	case breaking.Renamed:
@@ -268,9 +265,9 @@ func (t *tracker) listBreaks() (breaks []Break) {
 	}
 
 	for _, added := range ops.Filter(t.added, t.mayRefuseOlderRows) {
-		breaks = append(breaks, newBreak(breaking.Change{
-			Kind: breaking.Constrained, Migration: added.migration, Object: schema.DisplayName(added.relation),
-		}))
+		sentence := fmt.Sprintf("This code may write rows to %s that PostgreSQL refuses since %s.",
+			schema.DisplayName(added.relation), ops.PrintableName(added.migration))
+		breaks = append(breaks, Break{Migration: added.migration, Sentence: sentence})
 	}
 	return breaks
 }

@@ -33,8 +33,6 @@ func TestFindChangesListsNetEffectOfMigrations(t *testing.T) {
 		{"fills itself", []string{"ALTER TABLE orders ADD a int NOT NULL DEFAULT 1, ADD b int GENERATED ALWAYS AS IDENTITY, ADD c bigserial NOT NULL"}, ""},
 		{"as Prisma does it", []string{"ALTER TABLE orders ADD a int NOT NULL DEFAULT 1", "ALTER TABLE orders ALTER a DROP DEFAULT"}, "2 required orders.a"},
 		{"filled, then demanded", []string{"ALTER TABLE orders ADD a int; UPDATE orders SET a = 1; ALTER TABLE orders ALTER a SET NOT NULL"}, "1 required orders.a"},
-		{"a check", []string{"ALTER TABLE orders ADD CONSTRAINT c CHECK (total > 0)"}, "1 checked orders"},
-		{"a unique index", []string{"CREATE UNIQUE INDEX ON orders (note)"}, "1 checked orders"},
 		{"a type", []string{"ALTER TABLE orders ALTER total TYPE int"}, "1 retyped orders.total to int"},
 		{
 			"other things",

@@ -1,5 +1,5 @@
-// Package breaking finds the changes of migrations that can break older code: dropped and renamed objects, and new
-// requirements for rows. It reports the net effect, so an object that is dropped and created again is no change.
+// Package breaking finds the changes of migrations that can break older code: dropped and renamed objects, and newly
+// required columns. It reports the net effect, so an object that is dropped and created again is no change.
 // Read tracker.go first.
 //
 // Its tests are in ops/review/lint.
@@ -25,14 +25,13 @@ type Change struct {
 
 type Kind string
 
-// Dropped and Renamed break reads and writes. With Required and Constrained, the database may refuse new rows of older code.
+// Dropped and Renamed break reads and writes. With Required, the database refuses new rows of older code.
 // Retyped may do no harm.
 const (
-	Dropped     Kind = "dropped"
-	Renamed     Kind = "renamed"
-	Required    Kind = "required" // a column that older code does not fill needs a value now
-	Constrained Kind = "checked"  // the database refuses rows that it accepted before
-	Retyped     Kind = "retyped"
+	Dropped  Kind = "dropped"
+	Renamed  Kind = "renamed"
+	Required Kind = "required" // a column that older code does not fill needs a value now
+	Retyped  Kind = "retyped"
 )
 
 // BreaksOlderCode reports whether older code that uses the object certainly fails.
@@ -48,8 +47,6 @@ func (c Change) String() string {
 		return fmt.Sprintf("This code may use %s, which %s renamed to %s.", c.Object, migration, c.NewValue)
 	case Required:
 		return fmt.Sprintf("This code does not fill %s, which is required since %s, so its INSERTs fail.", c.Object, migration)
-	case Constrained:
-		return fmt.Sprintf("This code may write rows to %s that PostgreSQL refuses since %s.", c.Object, migration)
 	case Retyped:
 		return fmt.Sprintf("This code may expect another type of %s, which %s changed to %s.", c.Object, migration, c.NewValue)
 	}
@@ -63,8 +60,6 @@ func (c Change) Summary() string {
 		return "renamed " + c.Object + " to " + c.NewValue
 	case Required:
 		return "requires " + c.Object
-	case Constrained:
-		return "refuses some new rows of " + c.Object
 	case Retyped:
 		return "changed the type of " + c.Object + " to " + c.NewValue
 	}

@@ -60,7 +60,6 @@ type trackedObject struct {
 	oldName     string // the name in older code; empty if the steps created the object
 	currentName string // empty after a drop
 	change      Change // zero if the object is as before
-	constrained Change // of a table: a new constraint that older code may violate
 	columns     trackedObjects
 	isRequired  bool // of a column: NOT NULL
 	hasDefault  bool // of a column
@@ -200,7 +199,7 @@ func (t *trackedObject) breakingChanges() []Change {
 			changes = append(changes, c.change)
 		}
 	}
-	return append(changes, t.constrained)
+	return changes
 }
 
 // TrackStatement records what a statement changes. index becomes Change.Statement.
@@ -225,11 +224,6 @@ func (tr *Tracker) TrackStatement(index int, n *pg.Node) {
 	case *pg.Node_DropStmt:
 		for _, o := range n.DropStmt.GetObjects() {
 			tr.trackDropped(n.DropStmt.GetRemoveType(), o)
-		}
-	case *pg.Node_IndexStmt:
-		t := tr.findTable(f.KeyOfRelation(n.IndexStmt.GetRelation()))
-		if n.IndexStmt.GetUnique() {
-			t.constrained = tr.newChange(schema.DisplayName(t.oldName), Constrained, "")
 		}
 	case *pg.Node_AlterObjectSchemaStmt:
 		m := n.AlterObjectSchemaStmt
@@ -340,8 +334,6 @@ func (tr *Tracker) trackAlterCommand(t *trackedObject, cmd *pg.AlterTableCmd) {
 		col.isRequired = cmd.GetSubtype() == pg.AlterTableType_AT_SetNotNull
 		if col.oldName == "" {
 			col.change.Migration, col.change.Statement = tr.migration, tr.statement
-		} else if col.isRequired {
-			t.constrained = tr.newChange(schema.DisplayName(t.oldName), Constrained, "")
 		}
 	case pg.AlterTableType_AT_ColumnDefault, pg.AlterTableType_AT_AddIdentity:
 		tr.trackDefault(tr.findColumn(t, cmd.GetName()), cmd.GetDef() != nil)
@@ -351,8 +343,6 @@ func (tr *Tracker) trackAlterCommand(t *trackedObject, cmd *pg.AlterTableCmd) {
 			col.isRequired = true // every identity column is NOT NULL, and stays so
 			tr.trackDefault(col, false)
 		}
-	case pg.AlterTableType_AT_AddConstraint:
-		t.constrained = tr.newChange(schema.DisplayName(t.oldName), Constrained, "")
 	}
 }
 
