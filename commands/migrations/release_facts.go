@@ -22,7 +22,7 @@ type releaseSource struct {
 func (t Tools) NewReleaseReader(target ops.Target) *release.Reader {
 	return &release.Reader{
 		Database: target.Database, Folder: t.Databases[target.Database].Migrations,
-		Source: releaseSource{tools: t, target: target}, Statements: t.Migrator,
+		Source: releaseSource{tools: t, target: target}, Statements: t.Migrator, Records: t.TaskRecords,
 	}
 }
 

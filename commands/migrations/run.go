@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/release/harmstore"
 )
 
 // migrationChange is the common part of migrate up, down and goto. They differ only in the steps that they choose.
@@ -73,6 +74,9 @@ func (m migrationChange) planAndRehearseMigration(ctx context.Context, wanted wa
 		return command.PlannedChange[MigrationPlan]{}, err
 	}
 	err = cmp.Or(a.backup.checkFulfilled(), a.adviseOnRepeatedFile(a.checkCanSucceed()))
+	if err == nil {
+		err = harmstore.SaveReview(ctx, m.tools.TaskRecords, wanted.target.Database, a.Result)
+	}
 	if err != nil {
 		return command.PlannedChange[MigrationPlan]{}, err
 	}

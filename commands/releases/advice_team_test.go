@@ -41,6 +41,8 @@ type team struct {
 	app    command.App
 	faults *teamFaults
 
+	rehearser *switchedRehearser
+
 	commands parse.CommandSet
 	queries  []string    // what the code of each build sends
 	printed  answer.View // about the last hold
@@ -70,9 +72,17 @@ const (
 	addCity     = "ALTER TABLE carts ADD city text;"
 )
 
+// switchedRehearser rehearses on the schema once a test has turned that on.
+type switchedRehearser struct {
+	migrations.Rehearser
+	isOn bool
+}
+
+func (s *switchedRehearser) CanRehearse(string) bool { return s.isOn }
+
 func newTeam(t *testing.T, tool migrate.Tool) *team {
 	m := &team{gitHubProject: newGitHubProject(t), tool: cmp.Or(tool, migrate.GolangMigrate)}
-	m.url = clustertest.NewDatabase(t)
+	m.url = newOwnedDatabase(t)
 	m.vercel = &emulator.Vercel{Token: "token", Project: "web", Domain: "shop.example.com"}
 	api := httptest.NewServer(m.vercel)
 	t.Cleanup(api.Close)
@@ -81,7 +91,9 @@ func newTeam(t *testing.T, tool migrate.Tool) *team {
 
 	rehearser := rehearse.New(slog.New(slog.DiscardHandler))
 	t.Cleanup(rehearser.Close)
-	servers := map[string]migrator.Database{"orders": {URL: ops.Secret(m.url), Tool: m.tool}}
+	rehearsal := &rehearse.Options{Alias: "orders", URL: ops.Secret(m.url)}
+	servers := map[string]migrator.Database{"orders": {URL: ops.Secret(m.url), Tool: m.tool, Rehearsal: rehearsal}}
+	m.rehearser = &switchedRehearser{Rehearser: FakeRehearser{IsDisabled: true}}
 	m.faults = &teamFaults{Migrator: migrator.New(servers, rehearser, func(approval.Request, *apply.Blocker) {})}
 
 	databases := map[string]command.Database{"orders": {
@@ -91,7 +103,7 @@ func newTeam(t *testing.T, tool migrate.Tool) *team {
 	apps, records := []command.App{m.app}, &tasktest.MemoryStore{}
 	migrationTools := migrations.Tools{
 		Databases: databases, Apps: apps, Migrator: m.faults, TaskRecords: records,
-		Rehearsals: FakeRehearser{IsDisabled: true}, RequiredBackups: &FakeRequiredBackups{HasNoStore: true},
+		Rehearsals: m.rehearser, RequiredBackups: &FakeRequiredBackups{HasNoStore: true},
 	}
 	m.tools = releases.Tools{
 		Databases: databases, Apps: apps, Audit: FakeAudit{}, TaskRecords: records, Migrations: migrationTools,
@@ -104,6 +116,15 @@ func newTeam(t *testing.T, tool migrate.Tool) *team {
 	m.run("migrate up orders")
 	testkit.FailOnError(t, project.SetWaitForMigrations(t.Context(), true))
 	return m
+}
+
+// newOwnedDatabase returns the URL of an owner who may rehearse, which a superuser may not.
+func newOwnedDatabase(t *testing.T) string {
+	adminURL := clustertest.NewDatabase(t)
+	owner, ownerURL := clustertest.NewRole(t, adminURL, "owner", "CREATEDB")
+	database := clustertest.QueryText(t, adminURL, "SELECT current_database()::text")
+	clustertest.Exec(t, adminURL, "ALTER DATABASE "+database+" OWNER TO "+owner)
+	return ownerURL
 }
 
 func (t *team) writeModels(fields string) {

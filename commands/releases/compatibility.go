@@ -20,6 +20,9 @@ type SchemaHistory struct {
 	Applied    []appliedFile
 	Fault      error // why the history could not be read
 
+	harms    oldercode.Record
+	harmsErr error // without the record, only the text of the files is judged
+
 	readFilesAt func(commit string) migrations.FolderReading // reads the migration files of a commit; nil if the migrations are not in a repository
 }
 
@@ -32,7 +35,13 @@ type appliedFile struct {
 }
 
 func (t Tools) ReadSchemaHistory(ctx context.Context, target ops.Target) (s SchemaHistory) {
-	s.migrations, s.Fault = t.Migrations.ReadDatabaseMigrations(ctx, target)
+	ops.RunParallel(
+		func() { s.migrations, s.Fault = t.Migrations.ReadDatabaseMigrations(ctx, target) },
+		func() {
+			ctx, cancel := context.WithTimeout(ctx, recordTimeout)
+			defer cancel()
+			s.harms, s.harmsErr = t.newReader(target).ReadHarms(ctx)
+		})
 	if s.Fault != nil {
 		return s
 	}
@@ -131,7 +140,7 @@ func (s SchemaHistory) addLaterFiles(later *laterMigrations, files []appliedFile
 	}
 	later.Compatibility = oldercode.Judge(earlier, ops.Map(files, func(f appliedFile) oldercode.Step {
 		return oldercode.Step{Name: f.Name, File: f.File}
-	}))
+	}), s.harms)
 }
 
 // migrationsUnknownTo returns the migrations that ran without being in a deployment's commit. If the commit is unknown, it returns
@@ -219,6 +228,11 @@ func (s SchemaHistory) compatibilitySection(d vercel.Deployment) answer.Section 
 		unread := append(answer.PlainText("Could not read everything. Check these files yourself: "),
 			answer.LiteralNames(later.UnreadFiles)...)
 		section.Lines = append(section.Lines, unread)
+	}
+	if s.harmsErr != nil && len(later.Names) > 0 {
+		const gap = "Could not read what their reviews found, so dbbot checked only their SQL."
+		section.Severity = max(section.Severity, ops.Unknown)
+		section.Lines = append(section.Lines, answer.PlainText(gap))
 	}
 	if len(later.PossibleBreaks) > 0 {
 		section.Severity = max(section.Severity, ops.Unknown)

@@ -106,7 +106,7 @@ func (t Tools) listHeldBuilds(ctx context.Context, app command.App) []release.Wa
 		return nil
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, heldBuildsTimeout)
+	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
 	defer cancel()
 	record, err := release.Records.Read(ctx, t.TaskRecords, app.Target.Database)
 	if err != nil {
@@ -136,5 +136,5 @@ func (a AppReleases) describeHeldBuilds() answer.Text {
 	return answer.Textf("%s. %s", formatWaitingCount(len(held), "build"), describeHold(held[0].Decision))
 }
 
-// heldBuildsTimeout is short, because a list of deployments is useful without the reasons.
-const heldBuildsTimeout = 3 * time.Second
+// recordTimeout limits the reading of dbbot's own records. It is short, because an answer is useful without them.
+const recordTimeout = 3 * time.Second

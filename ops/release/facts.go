@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/release/oldercode"
 )
 
 // Facts is all that Decide knows about a commit.
@@ -25,6 +26,7 @@ type Facts struct {
 	Earlier        []migrate.Status      // of the commits since the last release, the newest first
 	RestoredAlone  []migrate.Migration   // of Files: reverted since the last release, and back without their code
 	AppliedRows    []migrate.HistoryRow  // only at Supabase: with the statements that ran for edited files
+	Harms          oldercode.Record      // only for a revert
 	MissingObjects []string              // what the models newly need, and the database lacks
 	ModelBase      string                // the commit with which the models were compared
 

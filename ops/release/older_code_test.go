@@ -88,6 +88,10 @@ var changesByEffect = map[string][]string{
 		"ALTER TABLE carts ALTER state SET DEFAULT 'open';" + dropDefault,
 		"ALTER TABLE carts ALTER state DROP IDENTITY IF EXISTS",
 	},
+	"may use open_carts": {
+		narrowView + "DROP VIEW open_carts",
+		"CREATE OR REPLACE VIEW open_carts AS SELECT id, code FROM carts; DROP VIEW open_carts",
+	},
 	"other columns of": {
 		narrowView,
 		"DROP VIEW IF EXISTS open_carts CASCADE; CREATE MATERIALIZED VIEW open_carts AS SELECT 1",

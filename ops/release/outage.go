@@ -94,14 +94,24 @@ func (r *Reader) hasReleasedFiles(ctx context.Context, files migrate.MigrationSe
 		return false
 	}
 
-	restored, err := r.listRestoredAlone(ctx, files, releasedID)
-	steps := ops.Map(restored, oldercode.NewStep)
-	if err != nil || oldercode.Judge(omitByName(files.Migrations, restored), steps).MayBreak() {
+	if r.mayBeHarmfulRevert(ctx, files, releasedID) {
 		return false
 	}
 
 	models, err := r.Source.ReadModelChange(ctx, files, releasedID)
 	return err == nil && models.UncheckedReason == "" && slices.Equal(models.Before, models.After)
+}
+
+// mayBeHarmfulRevert judges the files that were restored alone. They have run, because the last release has them.
+func (r *Reader) mayBeHarmfulRevert(ctx context.Context, files migrate.MigrationSet, releasedID string) bool {
+	restored, err := r.listRestoredAlone(ctx, files, releasedID)
+	if err != nil || len(restored) == 0 {
+		return err != nil
+	}
+
+	harms, err := r.ReadHarms(ctx)
+	steps := ops.Map(restored, oldercode.NewStep)
+	return err != nil || oldercode.Judge(omitByName(files.Migrations, restored), steps, harms).MayBreak()
 }
 
 // readOutage asks only the repository and dbbot's own records.

@@ -9,6 +9,8 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/models"
+	"github.com/dbbot/dbbot/ops/release/oldercode"
+	"github.com/dbbot/dbbot/ops/task"
 )
 
 // Source reads one database, its repository and its requests.
@@ -79,6 +81,7 @@ type Reader struct {
 	Folder     migrate.Folder
 	Source     Source
 	Statements StatementReader
+	Records    task.Store      // nil without a state database
 	Waiting    []WaitingCommit // the last decisions of the gate
 
 	SuspendsWhenIdle bool // only then it needs the next two
@@ -231,10 +234,23 @@ func (r *Reader) compareWithHistory(
 	if err == nil && facts.NeedsEarlierCommits() {
 		facts.Earlier, err = r.compareOlderFiles(ctx, candidate.Earlier, history)
 	}
+	if reverted, _ := facts.listRevertedFiles(); err == nil && len(reverted) > 0 {
+		facts.Harms, err = r.ReadHarms(ctx)
+	}
 	if err == nil && facts.Files.Tool == migrate.Supabase {
 		facts.AppliedRows, err = r.readStatementsOfEdits(ctx, *facts)
 	}
 	return err
+}
+
+// ReadHarms returns what the reviews of the database's files have found about older code.
+func (r *Reader) ReadHarms(ctx context.Context) (oldercode.Record, error) {
+	if r.Records == nil {
+		return oldercode.Record{}, nil
+	}
+
+	record, err := oldercode.Records.Read(ctx, r.Records, r.Database)
+	return record.Value, err
 }
 
 // readStatementsOfEdits returns the value for Facts.AppliedRows. It reads nothing unless an edit would hold the commit.

@@ -35,11 +35,11 @@ func (f Facts) getReleasedID() string {
 	return f.Released.Commit.ID
 }
 
-// judgeRevert returns the applied files that the commit has removed or restored alone, and what they do to its code.
-// The commit's later files count too, because they may bring a dropped column back.
-func (f Facts) judgeRevert() (reverted []string, _ oldercode.Compatibility) {
+// listRevertedFiles returns the names of the applied files that the commit has removed or restored alone. files has
+// those and the commit's later ones, which may bring a dropped column back.
+func (f Facts) listRevertedFiles() (reverted []string, files []migrate.Migration) {
 	if f.Released == nil {
-		return nil, oldercode.Compatibility{}
+		return nil, nil
 	}
 
 	applied := f.listAppliedBefore()
@@ -52,28 +52,32 @@ func (f Facts) judgeRevert() (reverted []string, _ oldercode.Compatibility) {
 
 	removed := ops.Filter(applied, func(m migrate.Migration) bool { return !hasFile(m) && !containsSQL(added, m) })
 	if len(removed) == 0 {
-		return nil, oldercode.Compatibility{}
+		return nil, nil
 	}
 
 	reverted = migrate.Names(removed)
 	later := applied[slices.Index(migrate.Names(applied), reverted[len(reverted)-1])+1:]
-	files := slices.Concat(removed, later, omitByName(added, f.Status.DeferredMigrations()))
-	return reverted, f.judgeRevertedFiles(reverted, files)
+	return reverted, slices.Concat(removed, later, omitByName(added, f.Status.DeferredMigrations()))
 }
 
-// judgeRevertedFiles returns what remains of the reverted files' effect after all files. If dbbot cannot read a
-// restored file, it takes a new migration for the one that undoes it.
-func (f Facts) judgeRevertedFiles(reverted []string, files []migrate.Migration) oldercode.Compatibility {
+// judgeRevert returns the reverted files, and what they still do to the commit's code. If dbbot cannot read a restored
+// file, it takes a new migration for the one that undoes it.
+func (f Facts) judgeRevert() ([]string, oldercode.Compatibility) {
+	reverted, files := f.listRevertedFiles()
+	if len(reverted) == 0 {
+		return nil, oldercode.Compatibility{}
+	}
+
 	isReverted := func(name string) bool { return slices.Contains(reverted, name) }
 	steps := ops.Map(files, func(m migrate.Migration) oldercode.Step {
 		step := oldercode.NewStep(m)
 		step.IsRepair = !isReverted(m.Name) && !containsName(f.Released.Migrations, m)
 		return step
 	})
-	all := oldercode.Judge(omitByName(f.Released.Migrations, files), steps)
+	all := oldercode.Judge(omitByName(f.Released.Migrations, files), steps, f.Harms)
 
 	hasRepair := slices.ContainsFunc(steps, func(s oldercode.Step) bool { return s.IsRepair })
-	return oldercode.Compatibility{
+	return reverted, oldercode.Compatibility{
 		Breaks: ops.Filter(all.Breaks, func(b oldercode.Break) bool { return isReverted(b.Migration) }),
 		UnreadFiles: ops.Filter(all.UnreadFiles, func(name string) bool {
 			isUndone := hasRepair && f.isRestoredAlone(name)

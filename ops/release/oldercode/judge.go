@@ -1,10 +1,12 @@
 // Package oldercode judges whether code still works after migrations that it does not know, for reverts and rollbacks.
-// Read judge.go first. Package breaking follows the names, and tracker.go the keys, defaults and views.
+// Read judge.go first. Package breaking follows the names, and tracker.go the keys, defaults and views. record.go
+// adds what the reviews of the files have found.
 //
 // Its tests are in ops/release.
 package oldercode
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/dbbot/dbbot/ops"
@@ -29,6 +31,9 @@ type Break struct {
 	Migration string
 	Sentence  string
 	IsCertain bool // code that uses the object fails
+
+	part         part // what has changed; without a name, the whole relation
+	isComparable bool // a complete review shows whether it is a harm
 }
 
 // Compatibility says what migrations do to code that was written without them.
@@ -38,10 +43,24 @@ type Compatibility struct {
 }
 
 // Judge returns the net effect of steps, in the order in which they ran. earlier has the migrations before them, which
-// tell what a dropped index or constraint was. It may be empty.
-func Judge(earlier []migrate.Migration, steps []Step) (c Compatibility) {
-	var applied []breaking.AppliedFile
+// tell what a dropped index or constraint was. It may be empty, and the record may lack any step.
+func Judge(earlier []migrate.Migration, steps []Step, record Record) Compatibility {
 	tracker := newTracker(earlier)
+	c := judgeText(tracker, steps)
+	fromText := c.Breaks
+	for _, step := range steps {
+		if review, isStored := record.findReview(step); isStored {
+			c.Breaks = applyReview(c.Breaks, review, tracker.listLastingHarms(step, review, fromText))
+		}
+	}
+
+	c.Breaks = sortBreaks(c.Breaks)
+	return c
+}
+
+// judgeText reads only the SQL. It takes a new tracker.
+func judgeText(tracker *tracker, steps []Step) (c Compatibility) {
+	var applied []breaking.AppliedFile
 	for _, step := range steps {
 		if step.File == nil {
 			c.UnreadFiles = append(c.UnreadFiles, step.Name)
@@ -55,19 +74,22 @@ func Judge(earlier []migrate.Migration, steps []Step) (c Compatibility) {
 	c.UnreadFiles = append(c.UnreadFiles, unread...)
 
 	changes = slices.DeleteFunc(changes, tracker.isRepaired)
-	c.Breaks = sortBreaks(slices.Concat(ops.Map(changes, newBreak), tracker.listBreaks()))
+	c.Breaks = slices.Concat(ops.Map(changes, newBreak), tracker.listBreaks())
 	return c
 }
 
 func newBreak(change breaking.Change) Break {
-	return Break{Migration: change.Migration, Sentence: change.String(), IsCertain: change.BreaksOlderCode()}
+	return Break{
+		Migration: change.Migration, Sentence: change.String(), IsCertain: change.BreaksOlderCode(),
+		part: part{relation: change.Table, name: cmp.Or(change.Name, change.Column)},
+	}
 }
 
 // sortBreaks puts the certain breaks first, and removes repeats.
 func sortBreaks(all []Break) (sorted []Break) {
 	certain := ops.Filter(all, func(b Break) bool { return b.IsCertain })
 	for _, found := range slices.Concat(certain, all) {
-		if !slices.Contains(sorted, found) {
+		if !slices.ContainsFunc(sorted, func(b Break) bool { return b.Sentence == found.Sentence }) {
 			sorted = append(sorted, found)
 		}
 	}

@@ -2,6 +2,7 @@ package oldercode
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
@@ -18,12 +19,14 @@ type tracker struct {
 	earlier earlierFiles
 	step    Step // the present one
 
-	added, removed []changedPart
-	newRelations   map[string]bool
-	newColumns     map[column]*newColumn
-	goneColumns    map[column]bool // older code knows these names
-	goneRelations  map[string]changedPart
+	added, removed    []changedPart
+	newRelations      map[string]bool
+	newColumns        map[column]*newColumn
+	replacedRelations map[string]bool // the steps have defined them again
+	goneColumns       map[column]bool // older code knows these names
+	goneRelations     map[string]changedPart
 
+	repairs        []Step
 	repairedTypes  []string // columns, as in breaking.Change
 	repairedLabels []string // of enums; a repair has renamed them
 }
@@ -34,6 +37,8 @@ type changedPart struct {
 
 	isOfNewColumn bool // it is in the definition of a new column
 	isPrecaution  bool // IF EXISTS has dropped a name that no earlier file has
+
+	escapesComparison bool // a review sees neither the columns of a replaced table nor the views that CASCADE drops
 }
 
 type column struct{ table, name string }
@@ -44,12 +49,16 @@ func newTracker(earlier []migrate.Migration) *tracker {
 	return &tracker{
 		earlier:      earlierFiles{migrations: earlier, rules: map[*migrate.File][]part{}},
 		newRelations: map[string]bool{}, goneRelations: map[string]changedPart{},
-		newColumns: map[column]*newColumn{}, goneColumns: map[column]bool{},
+		newColumns: map[column]*newColumn{}, goneColumns: map[column]bool{}, replacedRelations: map[string]bool{},
 	}
 }
 
 func (t *tracker) trackStep(step Step) {
 	t.step = step
+	if step.IsRepair {
+		t.repairs = append(t.repairs, step)
+	}
+
 	for _, node := range listStatements(step.File) {
 		t.trackStatement(node)
 	}
@@ -57,7 +66,11 @@ func (t *tracker) trackStep(step Step) {
 
 func (t *tracker) trackStatement(node *pg.Node) {
 	if created := sqltree.CreatedRelation(node); created != nil {
-		t.trackCreatedRelation(formatKey(created), node.GetViewStmt().GetReplace())
+		key, mayExist := formatKey(created), node.GetViewStmt().GetReplace()
+		t.trackCreatedRelation(key, mayExist)
+		if mayExist && !t.newRelations[key] {
+			t.replacedRelations[key] = true
+		}
 	}
 
 	switch n := node.GetNode().(type) {
@@ -86,6 +99,7 @@ func (t *tracker) trackCreatedRelation(key string, mayExist bool) {
 	delete(t.goneRelations, key)
 	if isReplacement && !dropped.isPrecaution {
 		t.removed = append(t.removed, dropped)
+		t.replacedRelations[key] = true
 	}
 	if t.step.IsRepair {
 		t.addPart(part{kind: relationColumns, relation: key})
@@ -95,6 +109,10 @@ func (t *tracker) trackCreatedRelation(key string, mayExist bool) {
 	}
 }
 
+func (t *tracker) isUnknownToOlderCode(relation string) bool {
+	return t.newRelations[relation] && !t.replacedRelations[relation]
+}
+
 func (t *tracker) trackDrop(drop *pg.DropStmt, object *pg.Node) {
 	switch kind := drop.GetRemoveType(); kind {
 	case pg.ObjectType_OBJECT_INDEX:
@@ -102,17 +120,19 @@ func (t *tracker) trackDrop(drop *pg.DropStmt, object *pg.Node) {
 		t.removePart(part{relation: schema.RelationKey(schemaName, ""), name: name}, drop.GetMissingOk())
 	case pg.ObjectType_OBJECT_TABLE, pg.ObjectType_OBJECT_VIEW, pg.ObjectType_OBJECT_MATVIEW:
 		key := schema.Facts{}.KeyOfNode(object)
-		if t.newRelations[key] {
+		if t.isUnknownToOlderCode(key) {
 			return
 		}
 
 		_, name := schema.SplitKey(key)
+		isTable := kind == pg.ObjectType_OBJECT_TABLE
 		t.goneRelations[key] = changedPart{
 			part: part{kind: relationColumns, relation: key}, migration: t.step.Name,
-			isPrecaution: kind == pg.ObjectType_OBJECT_TABLE && drop.GetMissingOk() && t.earlier.lacksName(name),
+			isPrecaution:      isTable && drop.GetMissingOk() && t.earlier.lacksName(name),
+			escapesComparison: isTable || drop.GetBehavior() == pg.DropBehavior_DROP_CASCADE,
 		}
 
-		isOfRelation := func(c changedPart) bool { return c.relation == key }
+		isOfRelation := func(c changedPart) bool { return c.relation == key && c.kind != relationColumns }
 		t.added = slices.DeleteFunc(t.added, isOfRelation)
 		t.removed = slices.DeleteFunc(t.removed, isOfRelation)
 	default:
@@ -258,16 +278,27 @@ func (t *tracker) isRepaired(change breaking.Change) bool {
 }
 
 func (t *tracker) listBreaks() (breaks []Break) {
+	for _, key := range slices.Sorted(maps.Keys(t.replacedRelations)) { // package breaking takes them for new ones
+		if gone, isGone := t.goneRelations[key]; isGone {
+			breaks = append(breaks, newBreak(breaking.Change{
+				Kind: breaking.Dropped, Migration: gone.migration, Table: key, Object: schema.DisplayName(key),
+			}))
+		}
+	}
+
 	for _, removed := range t.removed {
 		if sentence := describeRemoval(removed); sentence != "" {
-			breaks = append(breaks, Break{Migration: removed.migration, Sentence: sentence})
+			breaks = append(breaks, Break{
+				Migration: removed.migration, Sentence: sentence,
+				part: removed.part, isComparable: !removed.escapesComparison,
+			})
 		}
 	}
 
 	for _, added := range ops.Filter(t.added, t.mayRefuseOlderRows) {
 		sentence := fmt.Sprintf("This code may write rows to %s that PostgreSQL refuses since %s.",
 			schema.DisplayName(added.relation), ops.PrintableName(added.migration))
-		breaks = append(breaks, Break{Migration: added.migration, Sentence: sentence})
+		breaks = append(breaks, Break{Migration: added.migration, Sentence: sentence, part: added.part})
 	}
 	return breaks
 }

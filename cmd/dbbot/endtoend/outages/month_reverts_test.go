@@ -68,7 +68,7 @@ func (m *month) rollBackAndPromote() {
 	}
 	rollback := m.requestDeployment("deploy rollback")
 	m.acceptWarnings(rollback, regexp.QuoteMeta("may use customers."), listDrops(m.after.applied))
-	m.acceptWarnings(rollback, "This code .*", listRemovals(m.after.applied))
+	m.acceptWarnings(rollback, "(This code|The review of) .*", listRemovals(m.after.applied))
 	m.approveRequest(rollback)
 	m.waitUntilIdle()
 
