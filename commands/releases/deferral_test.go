@@ -53,7 +53,7 @@ func TestSleepingDatabaseIsReadOnceForDeferralAndOnceForItsRelease(t *testing.T)
 		}
 
 		drop, planned := checkTwice().Due[0], PlanChange(t, migrationCommands{r.Project}, "migrate up orders")
-		if text := planned.View.FormatText(); !strings.Contains(text, "run it after the release") {
+		if text := planned.View.FormatText(); !strings.Contains(text, "Run it after the release") {
 			t.Errorf("want the offer to defer in:\n%s", text)
 		}
 
