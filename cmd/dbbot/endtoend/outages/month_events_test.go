@@ -115,7 +115,7 @@ func (m *month) approveMigrations() {
 	}
 
 	request := m.findLastRequest("migrate up")
-	m.acceptWarnings(request, `(Live code|fails?: column).*\b`, listDrops(m.before.pending))
+	m.acceptWarnings(request, `([Ll]ive code|fails?: column).*\b`, listDrops(m.before.pending))
 	m.acceptDrops(listRemovals(m.after.applied[len(m.before.applied):])...)
 	m.approveRequest(request)
 }
