@@ -47,6 +47,22 @@ func revertNote(t *team) {
 	t.expectWorkingRelease()
 }
 
+// restoreOnlyFile reverts 2_drop_fax with its code, and brings only the file back.
+func restoreOnlyFile(t *team) {
+	t.writeCode("fax")
+	t.merge("fax", "2_drop_fax", "")
+	t.merge("fax", "2_drop_fax", dropFax)
+}
+
+func moveFolder(t *team) {
+	t.runGit("mv", "prisma", "db")
+	mergeCode(t)
+}
+
+func configureMovedFolder(t *team) {
+	Configure(t.tools.Databases, "orders", func(d *command.Database) { d.Migrations.Dir = "db/migrations" })
+}
+
 const addNote = "ALTER TABLE carts ADD note text;"
 
 var adviceCases = []adviceCase{
@@ -58,6 +74,37 @@ var adviceCases = []adviceCase{
 		hold: release.FaultyFolder, advice: "Merge a fix",
 		cause:  func(t *team) { t.merge("city", "2_city", addCity) },
 		follow: mergeAndMigrate("city", "2_city", "", "3_city", addCity),
+	},
+	{
+		hold: release.MissingFolder, tool: migrate.Prisma, advice: "set migrations.dir",
+		cause: moveFolder, follow: configureMovedFolder,
+	},
+	{
+		hold: release.MissingFolder, advice: "has no folder prisma/migrations",
+		cause: func(t *team) {
+			moveFolder(t)
+			testkit.FailOnError(t.t, os.Symlink("db", filepath.Join(t.dir, "prisma")))
+			mergeCode(t)
+		},
+		follow: configureMovedFolder,
+	},
+	{
+		hold: release.MissingFolder, tool: migrate.Supabase, advice: "restore the folder",
+		cause: func(t *team) {
+			t.writeCode("id")
+			t.merge("id", "1_carts", "", "2_drop_fax", "")
+		},
+		follow: func(t *team) { t.merge("id", "1_carts", createCarts, "2_drop_fax", dropFax) },
+	},
+	{
+		hold: release.RevertedMigration, advice: "2_drop_fax has already run",
+		cause: func(t *team) {
+			moveFolder(t)
+			t.runGit("rm", "db/migrations/2_drop_fax.up.sql")
+			mergeCode(t)
+			configureMovedFolder(t)
+		},
+		follow: func(t *team) { t.press("Accept and release") },
 	},
 	{
 		hold: release.RunningMigration, advice: "A migration is running",
@@ -126,6 +173,26 @@ var adviceCases = []adviceCase{
 	{
 		hold: release.RevertedMigration, advice: "may use carts.fax",
 		cause:  func(t *team) { t.merge("id", "2_drop_fax", "") },
+		follow: func(t *team) { t.press("Accept and release") },
+	},
+	{
+		hold: release.RevertedMigration, advice: "Add a migration that undoes the change",
+		cause: restoreOnlyFile, follow: mergeAndMigrate("fax", "3_fax", "ALTER TABLE carts ADD fax text;"),
+	},
+	{
+		hold: release.RevertedMigration, tool: migrate.Prisma, advice: "bring the newer code back",
+		cause: restoreOnlyFile,
+		follow: func(t *team) {
+			t.writeCode("id")
+			mergeCode(t)
+		},
+	},
+	{
+		hold: release.RevertedMigration, tool: migrate.Supabase, advice: "2_drop_fax is back, but the code is still",
+		cause: func(t *team) {
+			restoreOnlyFile(t)
+			mergeCode(t)
+		},
 		follow: func(t *team) { t.press("Accept and release") },
 	},
 	{
@@ -297,4 +364,16 @@ func TestDeferralAfterSecondMergeReleasesFirstCommit(t *testing.T) {
 
 	team.run("migrate up orders")
 	team.expectWorkingRelease()
+}
+
+func TestRestoredFileIsNoHotfixDuringOutage(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Setenv("CACHE_DIRECTORY", t.TempDir())
+	team := newTeam(t, migrate.GolangMigrate)
+	team.faults.isDown = true
+	restoreOnlyFile(team)
+
+	if got := team.check(); got != release.UnreadDatabase {
+		t.Errorf("got %q, want a hold", got)
+	}
 }

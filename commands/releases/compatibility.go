@@ -11,8 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
-	"github.com/dbbot/dbbot/ops/release"
-	"github.com/dbbot/dbbot/ops/review/lint/breaking"
+	"github.com/dbbot/dbbot/ops/release/oldercode"
 )
 
 // SchemaHistory lists the migrations that ran on an application's database, in the order in which they ran.
@@ -20,6 +19,9 @@ type SchemaHistory struct {
 	migrations migrations.DatabaseMigrations
 	Applied    []appliedFile
 	Fault      error // why the history could not be read
+
+	harms    oldercode.Record
+	harmsErr error // without the record, only the text of the files is judged
 
 	readFilesAt func(commit string) migrations.FolderReading // reads the migration files of a commit; nil if the migrations are not in a repository
 }
@@ -33,7 +35,13 @@ type appliedFile struct {
 }
 
 func (t Tools) ReadSchemaHistory(ctx context.Context, target ops.Target) (s SchemaHistory) {
-	s.migrations, s.Fault = t.Migrations.ReadDatabaseMigrations(ctx, target)
+	ops.RunParallel(
+		func() { s.migrations, s.Fault = t.Migrations.ReadDatabaseMigrations(ctx, target) },
+		func() {
+			ctx, cancel := context.WithTimeout(ctx, recordTimeout)
+			defer cancel()
+			s.harms, s.harmsErr = t.newReader(target).ReadHarms(ctx)
+		})
 	if s.Fault != nil {
 		return s
 	}
@@ -114,19 +122,25 @@ func (s *SchemaHistory) insertByTime(file appliedFile) {
 
 // laterMigrations are the migrations that ran after the code of a deployment was written, and their effects on that code.
 type laterMigrations struct {
-	release.Compatibility
+	oldercode.Compatibility
 	Names           []string
-	PossibleBreaks  []breaking.Change // from files that may have run earlier, because their time is unknown; the newest first
+	PossibleBreaks  []oldercode.Break // from files without a time, which may have run earlier; the newest first
 	hasUndatedFiles bool              // there are files whose time is unknown
 	fault           error             // why the migrations could not be determined
 }
 
-// addFilesAndBreakingChanges adds files that certainly ran later, and finds their breaking changes.
-func (l *laterMigrations) addFilesAndBreakingChanges(files []appliedFile) {
-	l.Names = ops.Map(files, func(f appliedFile) string { return f.Name })
-	l.Compatibility = release.JudgeOlderCode(ops.Map(files, func(f appliedFile) release.SchemaChange {
-		return release.SchemaChange{Name: f.Name, File: f.File}
-	}))
+// addLaterFiles adds files that certainly ran later, and what they do to older code.
+func (s SchemaHistory) addLaterFiles(later *laterMigrations, files []appliedFile) {
+	later.Names = ops.Map(files, func(f appliedFile) string { return f.Name })
+
+	earlier := s.migrations.Set.Migrations
+	isLater := func(m migrate.Migration) bool { return slices.Contains(later.Names, m.Name) }
+	if i := slices.IndexFunc(earlier, isLater); i >= 0 {
+		earlier = earlier[:i]
+	}
+	later.Compatibility = oldercode.Judge(earlier, ops.Map(files, func(f appliedFile) oldercode.Step {
+		return oldercode.Step{Name: f.Name, File: f.File}
+	}), s.harms)
 }
 
 // migrationsUnknownTo returns the migrations that ran without being in a deployment's commit. If the commit is unknown, it returns
@@ -141,7 +155,7 @@ func (s SchemaHistory) migrationsUnknownTo(d vercel.Deployment) (later laterMigr
 		return later
 	}
 	inCommit, inDatabase := migrate.Names(files.Set.Migrations), migrate.Names(s.migrations.Status.Applied)
-	later.addFilesAndBreakingChanges(ops.Filter(s.Applied, func(f appliedFile) bool {
+	s.addLaterFiles(&later, ops.Filter(s.Applied, func(f appliedFile) bool {
 		wasReverted := f.isDown && !slices.Contains(inDatabase, f.Name)
 		return slices.Contains(inCommit, f.Name) == wasReverted
 	}))
@@ -162,12 +176,12 @@ func (s SchemaHistory) migrationsSince(since time.Time) (later laterMigrations) 
 			certain = append(certain, f)
 		case isUndated && !slices.ContainsFunc(s.Applied[i:], isBefore):
 			var possible laterMigrations
-			possible.addFilesAndBreakingChanges([]appliedFile{f})
+			s.addLaterFiles(&possible, []appliedFile{f})
 			later.hasUndatedFiles = true
-			later.PossibleBreaks = append(possible.Changes, later.PossibleBreaks...)
+			later.PossibleBreaks = append(possible.Breaks, later.PossibleBreaks...)
 		}
 	}
-	later.addFilesAndBreakingChanges(certain)
+	s.addLaterFiles(&later, certain)
 	return later
 }
 
@@ -209,11 +223,16 @@ func (s SchemaHistory) compatibilitySection(d vercel.Deployment) answer.Section 
 	default:
 		section.Summary = append(answer.PlainText(ran+" and dropped nothing that the build may use: "), answer.LiteralNames(later.Names)...)
 	}
-	section.Lines = breakingChangeLines(later.Changes, maxShownBreaks)
+	section.Lines = breakingChangeLines(later.Breaks, maxShownBreaks)
 	if len(later.UnreadFiles) > 0 {
 		unread := append(answer.PlainText("Could not read everything. Check these files yourself: "),
 			answer.LiteralNames(later.UnreadFiles)...)
 		section.Lines = append(section.Lines, unread)
+	}
+	if s.harmsErr != nil && len(later.Names) > 0 {
+		const gap = "Could not read what their reviews found, so dbbot checked only their SQL."
+		section.Severity = max(section.Severity, ops.Unknown)
+		section.Lines = append(section.Lines, answer.PlainText(gap))
 	}
 	if len(later.PossibleBreaks) > 0 {
 		section.Severity = max(section.Severity, ops.Unknown)
@@ -227,6 +246,7 @@ func (s SchemaHistory) compatibilitySection(d vercel.Deployment) answer.Section 
 	return section
 }
 
-func breakingChangeLines(breaks []breaking.Change, maxLines int) []answer.Text {
-	return answer.TruncateLines(maxLines, ops.Map(breaks, func(b breaking.Change) answer.Text { return answer.PlainText(b.String()) }), "… %d more")
+func breakingChangeLines(breaks []oldercode.Break, maxLines int) []answer.Text {
+	lines := ops.Map(breaks, func(b oldercode.Break) answer.Text { return answer.PlainText(b.Sentence) })
+	return answer.TruncateLines(maxLines, lines, "… %d more")
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/release/oldercode"
 )
 
 // Facts is all that Decide knows about a commit.
@@ -18,10 +19,14 @@ type Facts struct {
 	ReadError string    // why dbbot could not read the files or the database, as sentences
 	Outage    *Outage   // nil if dbbot has read the migration history
 
+	MissingDir     string // the configured folder, if the commit lacks it
 	Files          migrate.MigrationSet
 	Status         migrate.Status        // Files, compared with the migration history
 	Released       *migrate.MigrationSet // the files of the last release; nil if they are unknown
 	Earlier        []migrate.Status      // of the commits since the last release, the newest first
+	RestoredAlone  []migrate.Migration   // of Files: reverted since the last release, and back without their code
+	AppliedRows    []migrate.HistoryRow  // only at Supabase: with the statements that ran for edited files
+	Harms          oldercode.Record      // only for a revert
 	MissingObjects []string              // what the models newly need, and the database lacks
 	ModelBase      string                // the commit with which the models were compared
 
@@ -75,7 +80,7 @@ func (f Facts) NeedsEarlierCommits() bool {
 	if f.Released == nil {
 		return false
 	}
-	if len(f.Status.MissingFromFolder) > 0 {
+	if len(f.Status.MissingFromFolder)+len(f.RestoredAlone) > 0 {
 		return true
 	}
 

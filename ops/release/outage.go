@@ -5,8 +5,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/release/oldercode"
 )
 
 // Outage is what dbbot knows about a commit while it cannot read the migration history.
@@ -72,7 +74,9 @@ func (f Facts) hasKnownObstacle() bool {
 	})
 }
 
-func (d Decision) isFromHistory() bool { return d.Hold.ConcernsDatabase() && d.Hold != UnreadDatabase }
+func (d Decision) isFromHistory() bool {
+	return d.Hold.ConcernsDatabase() && d.Hold != UnreadDatabase && d.Hold != MissingFolder
+}
 
 // KeepKnownReason returns the last decision about a commit if an outage only hides its reason.
 func (d Decision) KeepKnownReason(last Decision) Decision {
@@ -82,15 +86,32 @@ func (d Decision) KeepKnownReason(last Decision) Decision {
 	return d
 }
 
-// hasReleasedFiles is false if dbbot cannot tell.
+// hasReleasedFiles reports whether a commit needs the schema of the last release. It is false if dbbot cannot tell, and
+// for a harmful revert whose files were restored.
 func (r *Reader) hasReleasedFiles(ctx context.Context, files migrate.MigrationSet, releasedID string) bool {
 	released, err := r.readOlderFiles(ctx, releasedID)
 	if err != nil || released == nil || len(files.Faults) > 0 || !files.HasSameFiles(*released) {
 		return false
 	}
 
+	if r.mayBeHarmfulRevert(ctx, files, releasedID) {
+		return false
+	}
+
 	models, err := r.Source.ReadModelChange(ctx, files, releasedID)
 	return err == nil && models.UncheckedReason == "" && slices.Equal(models.Before, models.After)
+}
+
+// mayBeHarmfulRevert judges the files that were restored alone. They have run, because the last release has them.
+func (r *Reader) mayBeHarmfulRevert(ctx context.Context, files migrate.MigrationSet, releasedID string) bool {
+	restored, err := r.listRestoredAlone(ctx, files, releasedID)
+	if err != nil || len(restored) == 0 {
+		return err != nil
+	}
+
+	harms, err := r.ReadHarms(ctx)
+	steps := ops.Map(restored, oldercode.NewStep)
+	return err != nil || oldercode.Judge(omitByName(files.Migrations, restored), steps, harms).MayBreak()
 }
 
 // readOutage asks only the repository and dbbot's own records.

@@ -2,12 +2,15 @@ package release
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/models"
+	"github.com/dbbot/dbbot/ops/release/oldercode"
+	"github.com/dbbot/dbbot/ops/task"
 )
 
 // Source reads one database, its repository and its requests.
@@ -22,6 +25,11 @@ type Source interface {
 	FindLastRun(ctx context.Context) (Request, error)
 	// ListRequests returns the last requests to run migrations, the newest first.
 	ListRequests(ctx context.Context) ([]Request, error)
+}
+
+// StatementReader returns the rows of Supabase's history, with the statements of some versions.
+type StatementReader interface {
+	ReadStatements(ctx context.Context, database string, versions []string) ([]migrate.HistoryRow, error)
 }
 
 // RequestLister lists requests of all commands.
@@ -43,7 +51,7 @@ type Candidate struct {
 	Commit    string
 	Released  string   // for the files
 	ModelBase string   // for the models
-	Earlier   []string // between Released and Commit
+	Earlier   []string // between Released and Commit, the newest first
 
 	IsBuild        bool
 	HasLaterCommit bool
@@ -69,9 +77,12 @@ type Reading struct {
 // Reader reads the facts for Decide during one check, whose commits share its readings. It is not safe for concurrent
 // use.
 type Reader struct {
-	Database string
-	Source   Source
-	Waiting  []WaitingCommit // the last decisions of the gate
+	Database   string
+	Folder     migrate.Folder
+	Source     Source
+	Statements StatementReader
+	Records    task.Store      // nil without a state database
+	Waiting    []WaitingCommit // the last decisions of the gate
 
 	SuspendsWhenIdle bool // only then it needs the next two
 	Cache            *Cache
@@ -122,6 +133,10 @@ func (r *Reader) ReadFacts(ctx context.Context, candidate Candidate) (Facts, err
 	facts.ReadyAt = candidate.ReadyAt
 	facts.HasLaterCommit = candidate.HasLaterCommit
 
+	if migrate.IsFolderMissing(err) {
+		facts.MissingDir = r.Folder.Dir
+		return facts, nil
+	}
 	if reading.lacksHistory {
 		facts.Outage = r.readOutage(ctx, candidate, facts.Files)
 	}
@@ -210,11 +225,73 @@ func (r *Reader) compareWithHistory(
 		return facts.Status.UnknownReason
 	}
 
-	facts.Released, err = r.readOlderFiles(ctx, candidate.Released)
+	facts.Released, err = r.readReleasedFiles(ctx, candidate)
+	if err != nil || facts.Released == nil {
+		return err
+	}
+
+	facts.RestoredAlone, err = r.listRestoredAlone(ctx, facts.Files, facts.getReleasedID())
 	if err == nil && facts.NeedsEarlierCommits() {
 		facts.Earlier, err = r.compareOlderFiles(ctx, candidate.Earlier, history)
 	}
+	if reverted, _ := facts.listRevertedFiles(); err == nil && len(reverted) > 0 {
+		facts.Harms, err = r.ReadHarms(ctx)
+	}
+	if err == nil && facts.Files.Tool == migrate.Supabase {
+		facts.AppliedRows, err = r.readStatementsOfEdits(ctx, *facts)
+	}
 	return err
+}
+
+// ReadHarms returns what the reviews of the database's files have found about older code.
+func (r *Reader) ReadHarms(ctx context.Context) (oldercode.Record, error) {
+	if r.Records == nil {
+		return oldercode.Record{}, nil
+	}
+
+	record, err := oldercode.Records.Read(ctx, r.Records, r.Database)
+	return record.Value, err
+}
+
+// readStatementsOfEdits returns the value for Facts.AppliedRows. It reads nothing unless an edit would hold the commit.
+func (r *Reader) readStatementsOfEdits(ctx context.Context, facts Facts) ([]migrate.HistoryRow, error) {
+	names := facts.listNewEdits()
+	if len(names) == 0 {
+		return nil, nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
+	defer cancel()
+	edited := ops.Filter(facts.Status.Applied, func(m migrate.Migration) bool { return slices.Contains(names, m.Name) })
+	return r.Statements.ReadStatements(ctx, r.Database, ops.Map(edited, facts.Status.RecordedVersion))
+}
+
+// readReleasedFiles returns the files with which a commit is compared. If the folder has moved since the last release,
+// the oldest waiting commit with the new folder stands in for that release.
+func (r *Reader) readReleasedFiles(ctx context.Context, candidate Candidate) (*migrate.MigrationSet, error) {
+	for _, commit := range slices.Backward(slices.Concat(candidate.Earlier, []string{candidate.Released})) {
+		if commit == "" {
+			break
+		}
+		if files, err := r.Source.ReadFiles(ctx, commit); !migrate.IsFolderMissing(err) {
+			return keepReadableFiles(ctx, files, err)
+		}
+	}
+	return nil, ctx.Err()
+}
+
+// listRestoredAlone returns the value for Facts.RestoredAlone.
+func (r *Reader) listRestoredAlone(
+	ctx context.Context, files migrate.MigrationSet, releasedID string,
+) ([]migrate.Migration, error) {
+	if r.Folder.Repository == nil {
+		return nil, nil
+	}
+
+	paths, err := r.Folder.Repository.ListFilesRestoredAlone(ctx, r.Folder.Dir, releasedID, files.Commit.ID)
+	return ops.Filter(files.Migrations, func(m migrate.Migration) bool {
+		return m.Up != nil && slices.Contains(paths, m.Up.Path)
+	}), err
 }
 
 // readOlderFiles returns nil for a commit that is gone or lacks the folder, and an error if another attempt may help.
@@ -224,6 +301,12 @@ func (r *Reader) readOlderFiles(ctx context.Context, commit string) (set *migrat
 	}
 
 	files, err := r.Source.ReadFiles(ctx, commit)
+	return keepReadableFiles(ctx, files, err)
+}
+
+func keepReadableFiles(
+	ctx context.Context, files migrate.MigrationSet, err error,
+) (set *migrate.MigrationSet, _ error) {
 	if isServiceAway(err) {
 		return nil, err
 	}

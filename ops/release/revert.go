@@ -6,7 +6,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/review/lint/breaking"
+	"github.com/dbbot/dbbot/ops/release/oldercode"
 )
 
 // findHarmfulRevert treats a revert as a rollback: the code goes back, and the database does not.
@@ -21,9 +21,9 @@ func findHarmfulRevert(f Facts) Decision {
 		return Decision{}
 	}
 
-	if changes := compatibility.Changes; len(changes) > 0 {
-		worst := max(slices.IndexFunc(changes, breaking.Change.BreaksOlderCode), 0)
-		decision.Effect = changes[worst].String()
+	decision.AreFilesRestored = len(ops.Filter(names, f.isRestoredAlone)) == len(names)
+	if len(compatibility.Breaks) > 0 {
+		decision.Effect = compatibility.Breaks[0].Sentence
 	}
 	return decision
 }
@@ -35,37 +35,59 @@ func (f Facts) getReleasedID() string {
 	return f.Released.Commit.ID
 }
 
-// judgeRevert returns the applied files that the commit has removed, and what they do to its code. The commit's later
-// files count too, because they may bring a dropped column back.
-func (f Facts) judgeRevert() (reverted []string, _ Compatibility) {
+// listRevertedFiles returns the names of the applied files that the commit has removed or restored alone. files has
+// those and the commit's later ones, which may bring a dropped column back.
+func (f Facts) listRevertedFiles() (reverted []string, files []migrate.Migration) {
 	if f.Released == nil {
-		return nil, Compatibility{}
+		return nil, nil
 	}
 
 	applied := f.listAppliedBefore()
 	added := omitByName(f.Files.Migrations, applied)
-	hasFile := func(m migrate.Migration) bool { return containsName(f.Files.Migrations, m) }
+	kept := omitByName(f.Files.Migrations, f.RestoredAlone)
+	hasFile := func(m migrate.Migration) bool { return containsName(kept, m) }
 	if len(f.Files.Migrations) > 0 { // the oldest files leave in a squash, which takes no code back
 		applied = applied[findIndexOrEnd(applied, hasFile):]
 	}
 
 	removed := ops.Filter(applied, func(m migrate.Migration) bool { return !hasFile(m) && !containsSQL(added, m) })
 	if len(removed) == 0 {
-		return nil, Compatibility{}
+		return nil, nil
 	}
 
 	reverted = migrate.Names(removed)
 	later := applied[slices.Index(migrate.Names(applied), reverted[len(reverted)-1])+1:]
-	files := slices.Concat(removed, later, omitByName(added, f.Status.DeferredMigrations()))
-	all := JudgeOlderCode(ops.Map(files, func(m migrate.Migration) SchemaChange {
-		return SchemaChange{Name: m.Name, File: m.Up}
-	}))
+	return reverted, slices.Concat(removed, later, omitByName(added, f.Status.DeferredMigrations()))
+}
+
+// judgeRevert returns the reverted files, and what they still do to the commit's code. If dbbot cannot read a restored
+// file, it takes a new migration for the one that undoes it.
+func (f Facts) judgeRevert() ([]string, oldercode.Compatibility) {
+	reverted, files := f.listRevertedFiles()
+	if len(reverted) == 0 {
+		return nil, oldercode.Compatibility{}
+	}
 
 	isReverted := func(name string) bool { return slices.Contains(reverted, name) }
-	return reverted, Compatibility{
-		Changes:     ops.Filter(all.Changes, func(c breaking.Change) bool { return isReverted(c.Migration) }),
-		UnreadFiles: ops.Filter(all.UnreadFiles, isReverted),
+	steps := ops.Map(files, func(m migrate.Migration) oldercode.Step {
+		step := oldercode.NewStep(m)
+		step.IsRepair = !isReverted(m.Name) && !containsName(f.Released.Migrations, m)
+		return step
+	})
+	all := oldercode.Judge(omitByName(f.Released.Migrations, files), steps, f.Harms)
+
+	hasRepair := slices.ContainsFunc(steps, func(s oldercode.Step) bool { return s.IsRepair })
+	return reverted, oldercode.Compatibility{
+		Breaks: ops.Filter(all.Breaks, func(b oldercode.Break) bool { return isReverted(b.Migration) }),
+		UnreadFiles: ops.Filter(all.UnreadFiles, func(name string) bool {
+			isUndone := hasRepair && f.isRestoredAlone(name)
+			return isReverted(name) && !isUndone
+		}),
 	}
+}
+
+func (f Facts) isRestoredAlone(name string) bool {
+	return slices.Contains(migrate.Names(f.RestoredAlone), name)
 }
 
 // listAppliedBefore returns the applied files of the last release, and then those of the commits since.

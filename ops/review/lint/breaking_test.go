@@ -33,8 +33,6 @@ func TestFindChangesListsNetEffectOfMigrations(t *testing.T) {
 		{"fills itself", []string{"ALTER TABLE orders ADD a int NOT NULL DEFAULT 1, ADD b int GENERATED ALWAYS AS IDENTITY, ADD c bigserial NOT NULL"}, ""},
 		{"as Prisma does it", []string{"ALTER TABLE orders ADD a int NOT NULL DEFAULT 1", "ALTER TABLE orders ALTER a DROP DEFAULT"}, "2 required orders.a"},
 		{"filled, then demanded", []string{"ALTER TABLE orders ADD a int; UPDATE orders SET a = 1; ALTER TABLE orders ALTER a SET NOT NULL"}, "1 required orders.a"},
-		{"a check", []string{"ALTER TABLE orders ADD CONSTRAINT c CHECK (total > 0)"}, "1 checked orders"},
-		{"a unique index", []string{"CREATE UNIQUE INDEX ON orders (note)"}, "1 checked orders"},
 		{"a type", []string{"ALTER TABLE orders ALTER total TYPE int"}, "1 retyped orders.total to int"},
 		{
 			"other things",
@@ -76,29 +74,5 @@ func TestChangeDescriptionNamesObjectAndMigration(t *testing.T) {
 	})
 	if len(all) != 1 || all[0].String() != "This code may use orders.note, which 20261201_drop_note dropped." || !all[0].BreaksOlderCode() {
 		t.Errorf("got %v, want one change that breaks older code, as a sentence", all)
-	}
-}
-
-func TestChangeMatchesOnlyErrorsAboutItsObject(t *testing.T) {
-	t.Parallel()
-	const sql = "ALTER TABLE orders DROP COLUMN note; DROP TABLE carts; ALTER TABLE orders ALTER total TYPE int"
-	all, _ := breaking.FindChanges([]breaking.AppliedFile{{Name: "1", SQL: []byte(sql)}})
-	for text, want := range map[string]string{
-		"The column `orders.note` does not exist in the current database.":                    "orders.note",
-		`column "note" of relation "orders" does not exist`:                                   "orders.note",
-		"column orders.note does not exist":                                                   "orders.note",
-		`relation "carts" does not exist`:                                                     "the table carts",
-		"Invalid `prisma.orders.findMany()` invocation: take note of the total of this order": "",
-		"orders.total": "",
-	} {
-		var found []string
-		for _, b := range all {
-			if b.ExplainsError(text) {
-				found = append(found, b.Object)
-			}
-		}
-		if got := strings.Join(found, ", "); got != want {
-			t.Errorf("%s: got %q, want %q", text, got, want)
-		}
 	}
 }

@@ -1,5 +1,5 @@
-// Package breaking finds the changes of migrations that can break older code: dropped and renamed objects, and new
-// requirements for rows. It reports the net effect, so an object that is dropped and created again is no change.
+// Package breaking finds the changes of migrations that can break older code: dropped and renamed objects, and newly
+// required columns. It reports the net effect, so an object that is dropped and created again is no change.
 // Read tracker.go first.
 //
 // Its tests are in ops/review/lint.
@@ -7,7 +7,6 @@ package breaking
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/dbbot/dbbot/ops"
 )
@@ -26,14 +25,13 @@ type Change struct {
 
 type Kind string
 
-// Dropped and Renamed break reads and writes. With Required and Constrained, the database may refuse new rows of older code.
+// Dropped and Renamed break reads and writes. With Required, the database refuses new rows of older code.
 // Retyped may do no harm.
 const (
-	Dropped     Kind = "dropped"
-	Renamed     Kind = "renamed"
-	Required    Kind = "required" // a column that older code does not fill needs a value now
-	Constrained Kind = "checked"  // the database refuses rows that it accepted before
-	Retyped     Kind = "retyped"
+	Dropped  Kind = "dropped"
+	Renamed  Kind = "renamed"
+	Required Kind = "required" // a column that older code does not fill needs a value now
+	Retyped  Kind = "retyped"
 )
 
 // BreaksOlderCode reports whether older code that uses the object certainly fails.
@@ -49,8 +47,6 @@ func (c Change) String() string {
 		return fmt.Sprintf("This code may use %s, which %s renamed to %s.", c.Object, migration, c.NewValue)
 	case Required:
 		return fmt.Sprintf("This code does not fill %s, which is required since %s, so its INSERTs fail.", c.Object, migration)
-	case Constrained:
-		return fmt.Sprintf("This code may write rows to %s that PostgreSQL refuses since %s.", c.Object, migration)
 	case Retyped:
 		return fmt.Sprintf("This code may expect another type of %s, which %s changed to %s.", c.Object, migration, c.NewValue)
 	}
@@ -64,35 +60,8 @@ func (c Change) Summary() string {
 		return "renamed " + c.Object + " to " + c.NewValue
 	case Required:
 		return "requires " + c.Object
-	case Constrained:
-		return "refuses some new rows of " + c.Object
 	case Retyped:
 		return "changed the type of " + c.Object + " to " + c.NewValue
 	}
 	return "dropped " + c.Object
-}
-
-// ExplainsError reports whether an error's text names the changed object: a column with its table, or any name in quotation marks.
-func (c Change) ExplainsError(text string) bool {
-	hasType := strings.Contains(c.Object, " ") // "the table carts", not "carts.note"
-	name := strings.ToLower(c.Object[strings.LastIndexByte(c.Object, ' ')+1:])
-	unqualifiedName := name[strings.LastIndexByte(name, '.')+1:]
-	if !c.BreaksOlderCode() || unqualifiedName == "" {
-		return false
-	}
-	text = strings.ToLower(text)
-	if hasType || strings.Contains(name, ".") {
-		words := strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(" \t\n\"'`“”‘’(),;:", r) })
-		for _, word := range words {
-			if strings.TrimSuffix(strings.TrimPrefix(word, "public."), ".") == name {
-				return true
-			}
-		}
-	}
-	for _, quoted := range []string{`"%s"`, "`%s`", "'%s'"} {
-		if strings.Contains(text, fmt.Sprintf(quoted, unqualifiedName)) {
-			return true
-		}
-	}
-	return false
 }
