@@ -6,6 +6,7 @@
 package probe
 
 import (
+	"cmp"
 	"context"
 	_ "embed"
 	"encoding/json"
@@ -19,6 +20,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/catalog"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/review/lint/schema"
 )
 
 const (
@@ -88,6 +90,8 @@ type Examination struct {
 	subjects     []subject
 	results      map[subject][]result // nil for one that was not tried
 	filledTables []int64
+
+	restrictedNames []string // see listRestrictedNames
 }
 
 // pipeline collects statements for one round trip, each with the function that gets its outcome.
@@ -105,6 +109,7 @@ func requireSuccess(o connect.Outcome) error { return o.Err }
 // Examine needs one round trip.
 func Examine(ctx context.Context, conn *pgconn.PgConn, c *Catalogue, o Options) (*Examination, error) {
 	e := &Examination{Catalogue: c, options: o, results: map[subject][]result{}}
+	e.restrictedNames = c.listRestrictedNames()
 	var p pipeline
 	preparedTables := e.queuePreparation(&p)
 
@@ -154,6 +159,15 @@ func (e *Examination) queuePreparation(p *pipeline) (tables []int64) {
 	return tables
 }
 
+// discardPlansSQL makes PL/pgSQL check the right to call a function again, which it does only once in a transaction.
+// The role changes with each caller, and inside SECURITY DEFINER functions. Doing it before every probe is too slow.
+const discardPlansSQL = "DISCARD PLANS"
+
+func (e *Examination) mayCallRestrictedFunction(s subject) bool {
+	_, table := schema.SplitKey(s.table)
+	return slices.Contains(e.restrictedNames, findFirstWord(cmp.Or(table, e.findFunction(s.signature).Name)))
+}
+
 func (e *Examination) queueSignIn(p *pipeline, caller Caller) {
 	p.add(requireSuccess, "ROLLBACK TO prepared", "SELECT setval('pg_temp.dbbot_recursions', 0)", e.SignInSQL(caller))
 	if caller.Role == authRole { // it owns the real table
@@ -168,7 +182,7 @@ func (e *Examination) queueSignIn(p *pipeline, caller Caller) {
 	}, e.options.ActAsSQL(caller.Role)...)
 
 	settings := map[string]string{"dbbot.path": e.FindSearchPath(e.options, caller.Role), "statement_timeout": objectTimeout.String()}
-	p.add(requireSuccess, connect.TransactionSettingsSQL(settings), "SAVEPOINT signed_in")
+	p.add(requireSuccess, connect.TransactionSettingsSQL(settings), discardPlansSQL, "SAVEPOINT signed_in")
 }
 
 // queueRelations leaves tables without code to the owner, because privileges alone decide there for other roles.
@@ -208,6 +222,11 @@ func (e *Examination) queueProbe(p *pipeline, s subject, function string, argume
 	name := ops.QuoteLiteral(fmt.Sprintf("%s_%v", function, arguments[0]))
 	call := ops.QuoteLiteral("SELECT pg_temp." + function + "(" + strings.Join(literals, ", ") + ")")
 
+	reset := []string{"ROLLBACK TO signed_in"}
+	if s.Role != e.options.OwnerRole && e.mayCallRestrictedFunction(s) {
+		reset = append(reset, discardPlansSQL)
+	}
+
 	p.add(func(o connect.Outcome) error {
 		if o.Err != nil || len(o.Value) == 0 {
 			return nil
@@ -217,5 +236,5 @@ func (e *Examination) queueProbe(p *pipeline, s subject, function string, argume
 		err := json.Unmarshal(o.Value, &results)
 		e.results[s] = append(results, e.results[s]...) // a table can have several triggers with one function
 		return err
-	}, "ROLLBACK TO signed_in", "SELECT pg_temp.dbbot_run_within_limits("+name+", "+call+")")
+	}, append(reset, "SELECT pg_temp.dbbot_run_within_limits("+name+", "+call+")")...)
 }

@@ -92,6 +92,18 @@ func (c *Catalogue) isWorthCalling(f catalog.Function) bool {
 	return f.ReturnsRows || !c.scope.unconnected[findFirstWord(f.Name)]
 }
 
+// listRestrictedNames returns the functions that not every role may call, and the objects that may use them. It ignores
+// the functions of triggers, which fire without that right.
+func (c *Catalogue) listRestrictedNames() []string {
+	var names []string
+	for _, f := range c.Functions {
+		if !f.IsTrigger && !slices.Contains(f.Grants, catalog.Grant{Right: "EXECUTE"}) {
+			names = append(names, findFirstWord(f.Name))
+		}
+	}
+	return listReachable(names, c.buildNameGraph(nil).users)
+}
+
 func (c *Catalogue) buildNameGraph(otherObjects []string) nameGraph {
 	graph := nameGraph{users: map[string][]string{}, needs: map[string][]string{}, children: map[string][]string{}}
 	for _, name := range otherObjects {
