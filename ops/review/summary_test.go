@@ -96,6 +96,28 @@ func TestTitleNamesWorstChangeAndItsTable(t *testing.T) {
 	})
 }
 
+func TestTitleNamesDefinitionBeforeItsPrivileges(t *testing.T) {
+	const (
+		body   = " public.f() RETURNS int RETURN 1;"
+		rights = "REVOKE ALL ON FUNCTION f() FROM PUBLIC; GRANT EXECUTE ON ROUTINE f TO web;"
+	)
+	expectTitles(t, []titleCase{
+		{"CREATE FUNCTION" + body + rights, "Create function f, with 2 other changes"},
+		{"CREATE OR REPLACE FUNCTION" + body + rights, "Create or replace function f, with 2 other changes"},
+		{"DROP FUNCTION f; CREATE FUNCTION" + body + rights, "Replace function f, with 2 other changes"},
+		{"CREATE VIEW v AS SELECT 1; REVOKE ALL ON v FROM web", "Create view v and revoke privileges on table v"},
+
+		{"CREATE FUNCTION g() RETURNS int RETURN 1;" + rights, "Revoke privileges on function f, with 2 other changes"},
+		{"CREATE FUNCTION" + body + "REVOKE ALL ON f FROM web", "Revoke privileges on table f and create function f"},
+	})
+
+	harmful := script.Parse([]byte(rights)).Statements[:1]
+	got := summarize("CREATE OR REPLACE FUNCTION" + body + rights).MarkHarmful(harmful).Title("Apply")
+	if !strings.HasPrefix(got, "Revoke privileges on function f") {
+		t.Errorf("got %q, want the harmful REVOKE first", got)
+	}
+}
+
 func TestTitleHasWordsForEachKindOfChange(t *testing.T) {
 	expectTitles(t, []titleCase{
 		{"CREATE INDEX CONCURRENTLY i ON orders (customer_id)", "Create index on orders (customer_id)"},

@@ -14,6 +14,8 @@ type tableChange struct {
 	isOfNewTable    bool   // earlier statements have created the table
 	dropsUnusedType bool   // without CASCADE, PostgreSQL refuses to drop the type of a column
 	isHarmful       bool   // see Summary.MarkHarmful
+
+	completesDefinition bool // see markPrivilegesOfDefinitions
 }
 
 // action is what happens to an object. The most harmful actions come first.

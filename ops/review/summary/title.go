@@ -25,6 +25,7 @@ func (s Summary) formatTitle(verbOf func(wording) string) string {
 	if len(changes) == 0 {
 		return ""
 	}
+	markPrivilegesOfDefinitions(changes)
 	slices.SortStableFunc(changes, func(a, b tableChange) int {
 		return cmp.Or(cmp.Compare(a.priority(), b.priority()), cmp.Compare(a.rank(), b.rank()))
 	})
@@ -89,6 +90,24 @@ func (t tableChange) replaces(earlier tableChange) bool {
 	return isSameNoun && hasSameName && earlier.table == t.table
 }
 
+// markPrivilegesOfDefinitions finds the privileges on functions and views that the same statements define.
+func markPrivilegesOfDefinitions(changes []tableChange) {
+	kinds := map[string]string{
+		"function": "routine", "procedure": "routine", "routine": "routine",
+		"view": "relation", "materialized view": "relation", "table": "relation",
+	}
+	identify := func(c tableChange) change { return change{noun: kinds[c.noun], name: c.name} }
+
+	isDefined := map[change]bool{}
+	for i, c := range changes {
+		isDefinition := c.action == create || c.action == replace || c.action == recreate
+		if isDefinition && kinds[c.noun] != "" && c.noun != "table" { // tables have isOfNewTable
+			isDefined[identify(c)] = true
+		}
+		changes[i].completesDefinition = (c.action == revoke || c.action == grant) && isDefined[identify(c)]
+	}
+}
+
 // priority is lower for a change that a title must name first. A file can silence warnings, so a deletion always leads.
 func (t tableChange) priority() int {
 	switch {
@@ -103,7 +122,7 @@ func (t tableChange) priority() int {
 // rank is lower for a more harmful kind of change.
 func (t tableChange) rank() action {
 	switch {
-	case t.isOfNewTable && t.action >= dropRule: // it only completes the table
+	case t.isOfNewTable && t.action >= dropRule, t.completesDefinition: // it only completes the object
 		return comment + t.action
 	case t.dropsUnusedType:
 		return dropRule
