@@ -24,6 +24,9 @@ type Database struct {
 	RelationFragments []Fragment `json:"relation_fragments"`
 	TypeFragments     []Fragment `json:"type_fragments"`
 
+	// From row_security_trigger: an event trigger that may turn on the row security of new tables.
+	RowSecurityTrigger string `json:"row_security_trigger"`
+
 	// From setting_names.
 	ExtensionSettings []string `json:"extension_settings"`
 	StoredSettings    []string `json:"stored_settings"` // a role or a database has a value; in lower case

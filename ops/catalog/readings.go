@@ -26,6 +26,7 @@ func PlanSQL(history ownership.HistoryTable) string {
 		addList("table_groups", grants),
 		addList("function_groups", grants),
 		addList("casts"),
+		addFields("row_security_trigger"),
 		addList("types", grants, dependents, addFields("domain_base")),
 		addSelected("schemas", "all_schemas", grants),
 		addSelected("functions", "named_functions", grants, dependents,

@@ -10,6 +10,14 @@ SELECT (SELECT array_agg(name) FROM pg_settings WHERE name LIKE '%.%') AS extens
        (SELECT array_agg(DISTINCT lower(split_part(setting, '=', 1)))
         FROM pg_db_role_setting, unnest(setconfig) setting) AS stored_settings;
 
+-- name: row_security_trigger
+-- Only a run could show to which tables the function applies, and no copy has event triggers.
+SELECT min(evtname::text) AS row_security_trigger
+FROM pg_event_trigger
+JOIN pg_proc p ON p.oid = evtfoid
+WHERE evtevent = 'ddl_command_end' AND evtenabled IN ('O', 'A') AND (evttags IS NULL OR 'CREATE TABLE' = ANY (evttags))
+  AND prosrc ~* 'enable\s+row\s+level\s+security';
+
 -- name: schemas
 SELECT oid::bigint,
        nspname AS name,

@@ -59,6 +59,10 @@ func (r *review) findOpenTable(o changedObject, definition Statement) Finding {
 	}
 
 	f.SaferSQL = safersql.AlterTable(o.Key, "ENABLE ROW LEVEL SECURITY") + " -- and create its policies"
+	if r.mayGetRowSecurity(o) {
+		return r.mentionEventTrigger(f, roles)
+	}
+
 	verbs := "read"
 	if containsOnly(roles, func(role string) bool { return r.after.HasGrant(role, "UPDATE", o.After) }) {
 		verbs = "read and write"
@@ -66,6 +70,28 @@ func (r *review) findOpenTable(o changedObject, definition Statement) Finding {
 	opening := formatRoleList(roles) + " can " + verbs + " all rows of the new tables"
 	f.Plural = NewPlural(opening, strings.TrimSpace("They have no row security. "+f.Why), schema.DisplayName(o.Key))
 	return f.withMessage("%s can %s all rows of the new table %s. It has no row security.", formatRoleList(roles), verbs, schema.DisplayName(o.Key))
+}
+
+// mayGetRowSecurity reports whether an event trigger may protect a new table. It cannot if the files turn that off.
+func (r *review) mayGetRowSecurity(o changedObject) bool {
+	if r.State.RowSecurityTrigger == "" || o.After.FormerKey != "" || o.After.HasRowSecurity {
+		return false
+	}
+
+	disables := func(c *pg.AlterTableCmd) bool { return c.GetSubtype() == pg.AlterTableType_AT_DisableRowSecurity }
+	return !slices.ContainsFunc(r.Statements, func(s Statement) bool {
+		isTable := r.State.KeyOfRelation(s.Node.GetAlterTableStmt().GetRelation()) == o.Key
+		return isTable && slices.ContainsFunc(sqltree.AlterCommands(s.Node), disables)
+	})
+}
+
+// mentionEventTrigger words the finding about such a table. It keeps its severity, because the trigger may skip it.
+func (r *review) mentionEventTrigger(f Finding, roles []string) Finding {
+	trigger := ops.PrintableName(r.State.RowSecurityTrigger)
+	opening := "Only the event trigger " + trigger + " may turn on row security for"
+	f.Why = formatRoleList(roles) + " can read all rows if it does not. dbbot cannot try event triggers."
+	f.Plural = NewPlural(opening+" the new tables", f.Why, schema.DisplayName(f.Table))
+	return f.withMessage("%s the new table %s.", opening, schema.DisplayName(f.Table))
 }
 
 // canReadAll reports whether a role can read all rows of the relations, among which may be the one that a statement creates.
@@ -146,6 +172,9 @@ func (r *review) findExposedCopy(o changedObject) (Finding, Statement) {
 	f.SaferSQL = safersql.AlterTable(o.Key, "ENABLE ROW LEVEL SECURITY") + " -- in the same file"
 	if isMaterializedView(cause) {
 		f.SaferSQL = revokeFromPublicRoles(o.Key)
+	}
+	if r.mayGetRowSecurity(o) && !isMaterializedView(cause) {
+		return r.mentionEventTrigger(f, roles), cause
 	}
 	f.Plural = NewPlural(formatRoleList(roles)+" can read copies of protected rows in", f.Why, schema.DisplayName(o.Key))
 	const format = "%s can read the copied rows of %s in %s."

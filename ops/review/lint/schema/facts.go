@@ -28,6 +28,8 @@ type Facts struct {
 	Extensions        []string // installed extensions
 	ExposesNewTables  bool     // new tables are reachable from outside unless row security is on, as at Supabase
 
+	RowSecurityTrigger string // an event trigger that may turn on the row security of new tables
+
 	Members       map[string][]string // by role: the roles that have its rights, too
 	DefaultGrants []DefaultGrants
 	// CommonGrants are the grants that all tables of a schema have, by schema, and those of all its functions,
