@@ -199,6 +199,14 @@ func checkDeletedRows(s *judgedStatement) {
 	}
 	f := Finding{Table: key, LosesData: true, Message: "Rows of " + schema.DisplayName(key) + " are deleted."}
 	rows, isCounted := s.countDeletedRows(key)
+	onCopy, wasTried := s.file.countWrittenRows(s.index, key, s.schema.Facts)
+	if onCopy.Deleted > 0 {
+		rows, isCounted = onCopy.Deleted, true
+		if !s.markReportedIfNew(fmt.Sprint(s.rule.name, s.index), key) { // the count has all deletions of a DO block
+			return
+		}
+	}
+
 	estimate, isEstimated := s.findRowEstimate(key)
 	switch {
 	case isCounted && rows == 0:
@@ -207,6 +215,10 @@ func checkDeletedRows(s *judgedStatement) {
 	case isCounted:
 		f = f.withMessage("Deletes %s of %s.", ops.FormatCount(int(rows), "row"), schema.DisplayName(key))
 		f.Why = "The rows are lost."
+	case wasTried:
+		const format = "The DELETE finds no row of %s on a copy, but may find some when it runs."
+		f = f.withMessage(format, schema.DisplayName(key))
+		f.Why = "Those rows are lost."
 	case isEstimated:
 		if t.IsCounted { // without statistics, the planner assumes ten full pages
 			estimate = min(estimate, t.Rows)

@@ -80,6 +80,28 @@ type StatementTrace struct {
 
 	HadLiveRows bool          // the rows were those of the real database; a template may have far fewer
 	Took        time.Duration // in the server, without the network
+
+	WrittenRows map[string]WrittenRows // by relation that the transaction has locked for writes
+}
+
+// WrittenRows counts the writes to a table, including those of triggers, functions and foreign keys.
+type WrittenRows struct{ Inserted, Updated, Deleted int64 }
+
+// countWrittenRows returns what a statement did to a table and its partitions on a copy of the real rows.
+func (p ParsedStep) countWrittenRows(index int, key string, f schema.Facts) (sum WrittenRows, isCounted bool) {
+	if index >= len(p.Traces) || p.Traces[index] == nil || !p.Traces[index].HadLiveRows {
+		return WrittenRows{}, false
+	}
+
+	for relation, rows := range p.Traces[index].WrittenRows {
+		if relation == key || f.IsPartition(key, relation) {
+			sum.Inserted += rows.Inserted
+			sum.Updated += rows.Updated
+			sum.Deleted += rows.Deleted
+			isCounted = true
+		}
+	}
+	return sum, isCounted
 }
 
 // TracedOrExpectedLocks returns the locks of a statement from the rehearsal or, without a rehearsal, those that the rules

@@ -28,7 +28,8 @@ type watchedRelation struct {
 	lockModes    []string // of the locks that this transaction holds on it
 	wasUsed      bool     // a statement has read or written it
 
-	scansAsTarget int64 // by statements that changed or indexed it, in all transactions
+	scansAsTarget int64            // by statements that changed or indexed it, in all transactions
+	written       lint.WrittenRows // counted like scans
 }
 
 // lockTracer finds out after each statement what the transaction has locked, rewritten and scanned.
@@ -79,6 +80,7 @@ type relationState struct {
 	lockModes []string
 	fileNode  uint32 // 0 if the relation no longer exists
 	scans     int64
+	written   lint.WrittenRows
 }
 
 // resetLocksAndScanCounts forgets the locks of the previous transaction, and reads how often each relation was scanned. PostgreSQL
@@ -86,18 +88,24 @@ type relationState struct {
 // the same round trip.
 func (l *lockTracer) resetLocksAndScanCounts(ctx context.Context, firstSQL ...string) error {
 	for _, r := range l.relations {
-		r.lockModes = nil
+		r.lockModes, r.scans, r.written = nil, 0, lint.WrittenRows{}
 	}
 
 	var batch pgx.Batch
 	for _, sql := range firstSQL {
 		batch.Queue(sql)
 	}
-	batch.Queue("SELECT relid, seq_scan FROM pg_catalog.pg_stat_xact_user_tables WHERE seq_scan > 0").Query(func(rows pgx.Rows) error {
-		scansByOID, err := connect.CollectMap[uint32, int64](rows)
-		for oid, r := range l.relations {
-			r.scans = scansByOID[oid]
-		}
+	const countersSQL = `SELECT relid, seq_scan, n_tup_ins, n_tup_upd, n_tup_del
+		FROM pg_catalog.pg_stat_xact_user_tables WHERE seq_scan + n_tup_ins + n_tup_upd + n_tup_del > 0`
+	batch.Queue(countersSQL).Query(func(rows pgx.Rows) error {
+		var s relationState
+		targets := []any{&s.oid, &s.scans, &s.written.Inserted, &s.written.Updated, &s.written.Deleted}
+		_, err := pgx.ForEachRow(rows, targets, func() error {
+			if r := l.relations[s.oid]; r != nil {
+				r.scans, r.written = s.scans, s.written
+			}
+			return nil
+		})
 		return err
 	})
 	queueExtensionCheck(&batch)
@@ -108,6 +116,7 @@ func (l *lockTracer) resetLocksAndScanCounts(ctx context.Context, firstSQL ...st
 // transaction ends. isTruncate says that new files are empty, so that nothing was rewritten or scanned.
 func (l *lockTracer) traceLastStatement(ctx context.Context, isTruncate bool) (lint.StatementTrace, error) {
 	trace := lint.StatementTrace{HadRows: l.hasRows, HeldModes: map[string]string{}}
+	trace.WrittenRows = map[string]lint.WrittenRows{}
 	states, err := l.readLockedRelations(ctx)
 	if err != nil {
 		return trace, err
@@ -136,7 +145,14 @@ func (l *lockTracer) traceLastStatement(ctx context.Context, isTruncate bool) (l
 		if hasEffect && lock.Mode != locking.AccessShare && !isCoveredByTable {
 			trace.Locks = append(trace.Locks, lock)
 		}
-		r.lockModes, r.fileNode, r.scans = s.lockModes, s.fileNode, s.scans
+		if l.hasRows && slices.Contains(s.lockModes, locking.RowExclusive) {
+			trace.WrittenRows[r.key] = lint.WrittenRows{
+				Inserted: s.written.Inserted - r.written.Inserted,
+				Updated:  s.written.Updated - r.written.Updated,
+				Deleted:  s.written.Deleted - r.written.Deleted,
+			}
+		}
+		r.lockModes, r.fileNode, r.scans, r.written = s.lockModes, s.fileNode, s.scans, s.written
 	}
 	slices.SortFunc(trace.Locks, func(a, b locking.Lock) int { return strings.Compare(a.Relation, b.Relation) })
 	return trace, nil
@@ -157,7 +173,10 @@ func (l *lockTracer) listUsedRelations() (keys []string) {
 }
 
 const lockedRelationsSQL = `SELECT l.relation, l.modes, coalesce(c.relfilenode, 0),
-			coalesce(pg_catalog.pg_stat_get_xact_numscans(l.relation), 0)
+			coalesce(pg_catalog.pg_stat_get_xact_numscans(l.relation), 0),
+			pg_catalog.pg_stat_get_xact_tuples_inserted(l.relation),
+			pg_catalog.pg_stat_get_xact_tuples_updated(l.relation),
+			pg_catalog.pg_stat_get_xact_tuples_deleted(l.relation)
 		FROM (SELECT relation, array_agg(replace(mode, 'Lock', '')) AS modes FROM pg_catalog.pg_locks
 			WHERE locktype = 'relation' AND pid = pg_catalog.pg_backend_pid() AND granted AND relation >= $1
 			AND database = (SELECT oid FROM pg_catalog.pg_database WHERE datname = pg_catalog.current_database()) GROUP BY relation) l
@@ -166,7 +185,8 @@ const lockedRelationsSQL = `SELECT l.relation, l.modes, coalesce(c.relfilenode, 
 // readLockedRelations follows each statement, so it also looks for a real extension.
 func (l *lockTracer) readLockedRelations(ctx context.Context) ([]relationState, error) {
 	scanState := func(row pgx.CollectableRow) (s relationState, err error) {
-		err = row.Scan(&s.oid, &s.lockModes, &s.fileNode, &s.scans)
+		err = row.Scan(&s.oid, &s.lockModes, &s.fileNode, &s.scans,
+			&s.written.Inserted, &s.written.Updated, &s.written.Deleted)
 		return s, err
 	}
 
