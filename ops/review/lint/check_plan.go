@@ -34,9 +34,9 @@ func (p *planCheck) addResultFindings(steps []ParsedStep, findingsByStep [][]Fin
 	}
 
 	if effects := steps[0].Rehearsal.Effects; effects != nil {
-		for _, f := range p.judgeEffects(*effects, known) {
+		for _, f := range p.judgeEffects(*effects, known, findingsByStep) {
 			f.IsFromRehearsal = true
-			add(f, p.findCauseOfEffect(f))
+			add(f, p.findCauseOfEffect(f, steps))
 		}
 	}
 

@@ -14,10 +14,15 @@ import (
 // SideEffectsRule is the rule of what a plan does to rows besides what its statements say, mostly through triggers.
 const SideEffectsRule = "side-effects"
 
+const onlyInBackupText = "Only a backup has the old values."
+
 // Effects is what a plan did on a copy of the real rows.
 type Effects struct {
 	Tables       []TableEffects
 	HTTPRequests int64 // calls of the stand-ins
+
+	Sequences       []LaggingSequence // those that the plan has left further behind
+	LacksOverwrites bool              // some tables had too many values to compare each row
 }
 
 // TableEffects is the difference between the rows of an existing table before and after a plan.
@@ -25,6 +30,7 @@ type TableEffects struct {
 	Key                    string
 	AddedRows, RemovedRows int64
 	Overwrites             []Overwrite // in the order of the columns
+	Losses                 []Loss
 }
 
 // Overwrite counts the rows in which an existing column has lost a value other than NULL.
@@ -34,15 +40,17 @@ type Overwrite struct {
 	IsDocument bool // json or jsonb, in which a further key loses nothing
 }
 
-// judgeEffects returns findings without positions. known are those of the statements.
-func (p *planCheck) judgeEffects(effects Effects, known []Finding) (findings []Finding) {
+// judgeEffects returns findings without positions. It adds counts to those of the statements that predict a loss.
+func (p *planCheck) judgeEffects(effects Effects, known []Finding, findingsByStep [][]Finding) []Finding {
+	findings := p.judgeSequences(effects.Sequences, findingsByStep)
 	for _, table := range effects.Tables {
 		isKnownLoss := slices.ContainsFunc(known, func(f Finding) bool {
 			return f.LosesData && f.Table == table.Key && f.Name == ""
 		})
-		writes := p.findWrites(table.Key)
+		writes := p.findWrites(table.Key, p.statements...)
 
-		findings = append(findings, p.judgeOverwrites(table, writes, isKnownLoss)...)
+		overwrites := p.judgeOverwrites(table, writes, isKnownLoss)
+		findings = append(findings, p.judgeLosses(table, overwrites, findingsByStep)...)
 		if !writes.addsOrRemovesRows && !isKnownLoss {
 			findings = append(findings, p.judgeRowCounts(table)...)
 		}
@@ -65,11 +73,12 @@ func (p *planCheck) judgeOverwrites(table TableEffects, writes tableWrites, isKn
 	isEdit := slices.ContainsFunc(table.Overwrites, isAssigned)
 
 	for _, o := range table.Overwrites {
-		if isAssigned(o) && o.IsDocument { // the rules have judged it
+		loss, _ := ops.Find(table.Losses, func(l Loss) bool { return l.Column == o.Column })
+		if isAssigned(o) && o.IsDocument || o.Rows <= loss.NulledRows+loss.RowsWithLostKeys { // see judgeLosses
 			continue
 		}
 
-		f := Finding{Rule: SideEffectsRule, Level: Note, Table: table.Key, Why: "Only a backup has the old values."}
+		f := Finding{Rule: SideEffectsRule, Level: Note, Table: table.Key, Name: o.Column, Why: onlyInBackupText}
 		if !isKnownLoss && (!isEdit || o.Rows >= minRowsForFullUpdate) {
 			f.Level = Warning
 			f.LosesData = true
@@ -117,13 +126,13 @@ type tableWrites struct {
 	addsOrRemovesRows bool
 }
 
-func (p *planCheck) findWrites(key string) (writes tableWrites) {
+func (p *planCheck) findWrites(key string, statements ...access.Statement) (writes tableWrites) {
 	_, name := schema.SplitKey(key)
 	isTable := func(r *pg.RangeVar) bool {
 		return r.GetRelname() == name || p.schema.IsPartition(key, p.schema.KeyOfRelation(r))
 	}
 
-	for _, s := range p.statements {
+	for _, s := range statements {
 		sqltree.Walk(s.Node, func(n *pg.Node) {
 			update, insert, merge := n.GetUpdateStmt(), n.GetInsertStmt(), n.GetMergeStmt()
 			switch {
@@ -182,14 +191,21 @@ func (p *planCheck) describeTriggers(key string) string {
 	return ", by " + ops.Plural(len(names), "the trigger ", "one of the triggers ") + ops.JoinNames(names, len(names))
 }
 
-// findCauseOfEffect prefers a statement at which the file allows the finding, and then one that fires a trigger.
-func (p *planCheck) findCauseOfEffect(f Finding) access.Statement {
-	allows := func(s access.Statement) bool { return slices.Contains(s.AllowedRules, f.Rule) }
-	causes := ops.Map(p.listCauses(f.Table), func(t firedTrigger) access.Statement { return p.statements[t.statement] })
-	if len(causes) == 0 {
-		return p.findStatementAbout(f)
-	}
+// findCauseOfEffect returns a statement that assigns the column, wrote to the table on the copy, fires a trigger, or
+// names the table, in this order. It prefers one at which the file allows the finding.
+func (p *planCheck) findCauseOfEffect(f Finding, steps []ParsedStep) access.Statement {
+	firing := ops.Map(p.listCauses(f.Table), func(t firedTrigger) access.Statement { return p.statements[t.statement] })
+	writing := ops.Filter(p.statements, func(s access.Statement) bool {
+		written, _ := steps[s.Step].countWrittenRows(s.Index, f.Table, p.schema.Facts)
+		if f.Name != "" {
+			return written.Updated > 0
+		}
+		return written.Inserted > 0 && !f.LosesData || written.Deleted > 0 && f.LosesData
+	})
+	naming := p.findStatementAbout(Finding{Rule: f.Rule, Table: f.Table})
+	causes := append(slices.Concat(p.listAssignments(f.Table, f.Name), writing, firing), naming)
 
+	allows := func(s access.Statement) bool { return slices.Contains(s.AllowedRules, f.Rule) }
 	if allowing, isAllowed := ops.Find(causes, allows); isAllowed {
 		return allowing
 	}

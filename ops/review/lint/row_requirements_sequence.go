@@ -10,9 +10,15 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/rowcheck"
+	"github.com/dbbot/dbbot/ops/review/lint/safersql"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
+)
+
+const (
+	sequenceRule        = "numbers-begin-anew"
+	repeatedNumbersText = "INSERT fails with a duplicate key until the sequence has passed them."
 )
 
 // checkSequenceReturnsExisting finds rows that already use the next numbers of a sequence. PostgreSQL accepts the statement, but a later INSERT
@@ -26,6 +32,12 @@ func checkSequenceReturnsExisting(s *judgedStatement) {
 		r.IsOptional = true
 		s.reportOffendingRowsOrQueueCount(r)
 	}
+}
+
+// buildSetvalSQL returns the advice to continue a sequence after the highest number of a column.
+func buildSetvalSQL(sequenceSQL, table, column string) string {
+	lastValue := "(SELECT max(" + sqltree.QuoteIdentifier(column) + ") FROM " + safersql.Relation(table) + ")"
+	return "SELECT setval(" + sequenceSQL + ", " + lastValue + "); -- after it, in the same file"
 }
 
 // lastValueSQL returns the last number that a sequence has returned.

@@ -79,7 +79,7 @@ var rules = []rule{
 		"The rows stay locked until the transaction ends, and replicas may fall behind."),
 
 	newStatementRule(SideEffectsRule, Warning, checkWithQueriesToo(checkFiredTriggers),
-		"dbbot could not try that on a copy of the rows. It may overwrite values, or send messages."),
+		"dbbot has not checked what that does to the rows. It may overwrite values, or send messages."),
 
 	newTableRule("index-blocks-writes", Warning, checkBlockingCreateIndex,
 		"CREATE INDEX CONCURRENTLY avoids that."),
@@ -122,8 +122,7 @@ var rules = []rule{
 		"PostgreSQL refuses it: serial types only work for new columns."),
 	newStatementRule("sequence-ends-early", Warning, checkAlterCommands(checkNarrowSequence, pg.AlterTableType_AT_AlterColumnType),
 		"Every INSERT fails once the sequence reaches its end.").withSkipCondition((*judgedStatement).wasCompared),
-	newStatementRule("numbers-begin-anew", Severe, checkSequenceStart,
-		"INSERT fails with a duplicate key until the sequence has passed them."),
+	newStatementRule(sequenceRule, Severe, checkSequenceStart, repeatedNumbersText),
 	newTableRule("type-rebuilds-indexes", Warning, checkAlterCommands(checkIndexRebuild, pg.AlterTableType_AT_AlterColumnType),
 		"It blocks reads and writes of the table meanwhile.").withExpectedLock(readsRows),
 	newTableRule("table-rewrites", Warning, checkAlterCommands(checkTableRewrite, pg.AlterTableType_AT_SetLogged, pg.AlterTableType_AT_SetUnLogged,

@@ -306,8 +306,7 @@ func checkSequenceStart(s *judgedStatement) {
 		return
 	}
 	sequence = cmp.Or(sequence, "pg_get_serial_sequence("+ops.QuoteLiteral(safersql.Relation(table))+", "+ops.QuoteLiteral(column)+")")
-	lastValue := "(SELECT max(" + sqltree.QuoteIdentifier(column) + ") FROM " + safersql.Relation(table) + ")"
-	f := Finding{Table: table, SaferSQL: "SELECT setval(" + sequence + ", " + lastValue + "); -- after it, in the same file"}
+	f := Finding{Table: table, SaferSQL: buildSetvalSQL(sequence, table, column)}
 	if s.Node.GetInsertStmt() != nil { // nobody uses the new table yet, and it has few rows
 		f.Level = Warning
 	}

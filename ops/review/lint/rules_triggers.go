@@ -32,7 +32,7 @@ func checkFiredTriggers(s *judgedStatement) {
 	for _, name := range names {
 		s.plan.firedTriggers = append(s.plan.firedTriggers, firedTrigger{name, key, len(s.plan.statements)})
 	}
-	if len(names) == 0 || s.file.Rehearsal.Effects != nil {
+	if effects := s.file.Rehearsal.Effects; len(names) == 0 || effects != nil && !effects.LacksOverwrites {
 		return
 	}
 

@@ -4,26 +4,28 @@ import (
 	"cmp"
 	"context"
 	_ "embed"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
+	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/review/lint"
+	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
 // dbbot reads a checksum of each value before and after the files. It keeps them in its own memory, because the files
 // would see a table, and the checksums show no value.
 
-// maxComparedValues limits that memory and the transfer.
+// maxComparedValues limits that memory and the transfer. Of further tables, dbbot compares only totals.
 const maxComparedValues = 2_000_000
 
-var errTooManyValues = errors.New("the tables have too many values for a comparison")
+//go:embed lagging_sequences.sql
+var laggingSequencesSQL string
 
 //go:embed row_effects.sql
 var comparedTablesSQL string
@@ -31,154 +33,230 @@ var comparedTablesSQL string
 // textSettings make the text of a value independent of what the files have set.
 var textSettings = map[string]string{
 	"search_path": "pg_catalog", "row_security": "off", "TimeZone": "UTC", "DateStyle": "ISO",
-	"IntervalStyle": "postgres", "extra_float_digits": "3", "bytea_output": "hex",
+	"IntervalStyle": "postgres", "extra_float_digits": "3", "bytea_output": "hex", "jit": "off",
+}
+
+// rowReading is what dbbot knows about the copied rows at one moment.
+type rowReading struct {
+	tables    []*comparedTable
+	sequences []comparedSequence
+
+	valueCount     int  // of the checksums that it keeps
+	lacksChecksums bool // of a table with a primary key
+}
+
+// comparedSequence is a row of laggingSequencesSQL.
+type comparedSequence struct {
+	ID string // outlasts a rename
+	lint.LaggingSequence
 }
 
 // comparedTable is a row of comparedTablesSQL.
 type comparedTable struct {
-	OID     uint32
-	Key     string
-	FromSQL string
-	Columns []comparedColumn
+	OID      uint32
+	PartOIDs []uint32 // its own and those of its partitions
+	Key      string
+	FromSQL  string
+	Columns  []*comparedColumn
 
 	rowCount  int64
-	checksums map[int64][]int32 // of the columns, by the checksum of the primary key; 0 stands for NULL
+	checksums map[int64][]int32 // of the columns, by the checksum of the primary key; 0 stands for NULL; nil if unread
 }
 
 type comparedColumn struct {
-	Number      int
-	Name        string
-	Type        string // a value has the same text only in the same type
-	ChecksumSQL string
-	IsKey       bool
-	IsDocument  bool
+	Number         int
+	Name           string
+	Type           string // a value has the same text only in the same type
+	ChecksumSQL    string
+	EmptyChecksums []int32 // of NULL and the values without content
+	DocumentSQL    string  // the value as jsonb, also of a domain; empty for other types
+	IsKey          bool
+	IsDocument     bool
+
+	position  int // in the checksums of a row
+	totals    columnTotals
+	keysByRow map[int64][]int32 // see documentKeysSQL; nil if unread
 }
+
+type columnTotals struct {
+	Nulls, Values   int64 // an empty value is neither
+	Bytes, Checksum int64 // only of documents
+}
+
+type countersByOID = map[uint32]useCounters
 
 // beginRowComparison reads the copied tables. The caller calls finish after the files have succeeded. The comparison is
 // optional: without it, the linter names the triggers.
-func (r *rehearsalRun) beginRowComparison(ctx context.Context) (finish func() *lint.Effects) {
-	if !slices.ContainsFunc(listStatements(r.steps), mayWriteRows) {
-		return func() *lint.Effects { return &lint.Effects{} }
+func (r *rehearsalRun) beginRowComparison(ctx context.Context) (finish func(old, now countersByOID) *lint.Effects) {
+	if statements := listStatements(r.steps); statements != nil && !slices.ContainsFunc(statements, mayChangeValues) {
+		return func(_, _ countersByOID) *lint.Effects { return &lint.Effects{} }
 	}
 
 	filled := ops.Map(r.smallTables.listFilled(), func(t liveTable) string { return t.Key })
-	before, err := listComparedTables(ctx, r.conn, filled, nil)
+	before, err := readRows(ctx, r.conn, filled, nil)
 	if err == nil {
-		err = readChecksums(ctx, r.conn, before)
+		err = readDocumentKeys(ctx, r.conn, listDocumentColumns(before.tables))
 	}
 
-	return func() *lint.Effects {
-		effects := &lint.Effects{HTTPRequests: r.httpRequests.Load()}
+	return func(old, now countersByOID) *lint.Effects {
+		var after *rowReading
 		if err == nil {
-			effects.Tables, err = compareWithPresentRows(ctx, r.conn, before, r.trace.usedTables)
+			after, err = before.readAgain(ctx, r.conn, r.trace.usedTables)
 		}
 		if err != nil {
 			r.rehearser.log.Warn("rehearsal: rows not compared",
 				"database", r.options.Alias, "cause", describeWithoutValues(err))
 			return nil
 		}
+
+		effects := compareReadings(before, after, old, now)
+		effects.HTTPRequests = r.httpRequests.Load()
 		return effects
 	}
 }
 
-// listComparedTables finds tables by their keys or OIDs. A partitioned table stands for its partitions.
-func listComparedTables(
-	ctx context.Context, conn *pgx.Conn, keys []string, oids []uint32,
-) (tables []*comparedTable, _ error) {
+func mayChangeValues(s script.Statement) bool {
+	computesValues := slices.ContainsFunc(sqltree.AlterCommands(s.Node), func(c *pg.AlterTableCmd) bool {
+		return c.GetDef().GetColumnDef().GetRawDefault() != nil // USING
+	})
+	return computesValues || mayWriteRows(s) || s.Node.GetExecuteStmt() != nil
+}
+
+// readRows reads the tables with these keys or OIDs, and all sequences. A partitioned table stands for its partitions.
+func readRows(ctx context.Context, conn *pgx.Conn, keys []string, oids []uint32) (*rowReading, error) {
+	reading := &rowReading{}
 	var batch pgx.Batch
 	batch.Queue(connect.CatalogSettingsSQL)
-	batch.Queue(comparedTablesSQL, keys, oids).QueryRow(connect.ScanInto(&tables))
-	err := conn.SendBatch(ctx, &batch).Close()
-	return tables, err
-}
+	batch.Queue(comparedTablesSQL, keys, oids).QueryRow(connect.ScanInto(&reading.tables))
+	batch.Queue(laggingSequencesSQL).QueryRow(connect.ScanInto(&reading.sequences))
+	if err := conn.SendBatch(ctx, &batch).Close(); err != nil {
+		return nil, err
+	}
 
-// readChecksums only counts the rows of a table without a primary key.
-func readChecksums(ctx context.Context, conn *pgx.Conn, tables []*comparedTable) error {
-	var batch pgx.Batch
+	batch = pgx.Batch{}
 	batch.Queue(connect.TransactionSettingsSQL(textSettings))
-
-	valueCount := 0
-	for _, table := range tables {
-		keyColumns := ops.Filter(table.Columns, func(c comparedColumn) bool { return c.IsKey })
-		if len(keyColumns) == 0 {
-			batch.Queue("SELECT count(*) FROM " + table.FromSQL).QueryRow(connect.ScanInto(&table.rowCount))
-			continue
+	for _, table := range reading.tables {
+		table.queueTotals(&batch)
+		if table.buildKeySQL() != "" {
+			reading.queueChecksums(&batch, table)
 		}
-
-		table.checksums = map[int64][]int32{}
-		batch.Queue(table.buildChecksumSQL(keyColumns)).Query(func(rows pgx.Rows) error {
-			var key int64
-			var checksums []int32
-			_, err := pgx.ForEachRow(rows, []any{&key, &checksums}, func() error {
-				if valueCount += len(checksums); valueCount > maxComparedValues {
-					return errTooManyValues
-				}
-				table.checksums[key] = slices.Clone(checksums)
-				table.rowCount++
-				return nil
-			})
-			return err
-		})
 	}
-	return conn.SendBatch(ctx, &batch).Close()
+	return reading, conn.SendBatch(ctx, &batch).Close()
 }
 
-func (ct *comparedTable) buildChecksumSQL(keyColumns []comparedColumn) string {
-	keys := ops.Map(keyColumns, func(c comparedColumn) string { return sqltree.QuoteIdentifier(c.Name) })
-	values := ops.Map(ct.Columns, func(c comparedColumn) string { return c.ChecksumSQL })
-	maxRows := maxComparedValues/len(values) + 1
-
-	return fmt.Sprintf("SELECT hashtextextended(ROW(%s)::text, 0), ARRAY[%s] FROM %s LIMIT %d",
-		strings.Join(keys, ", "), strings.Join(values, ", "), ct.FromSQL, maxRows)
-}
-
-// compareWithPresentRows omits the tables that are unchanged or gone. Used tables that before lacks were empty.
-func compareWithPresentRows(
-	ctx context.Context, conn *pgx.Conn, before []*comparedTable, usedKeys []string,
-) (changed []lint.TableEffects, _ error) {
-	oids := ops.Map(before, func(t *comparedTable) uint32 { return t.OID })
-	after, err := listComparedTables(ctx, conn, usedKeys, oids)
-	if err == nil {
-		err = readChecksums(ctx, conn, after)
-	}
+// readAgain reads the same tables and the used ones. It reads only the keys of document columns that have changed.
+func (r *rowReading) readAgain(ctx context.Context, conn *pgx.Conn, usedKeys []string) (*rowReading, error) {
+	after, err := readRows(ctx, conn, usedKeys, ops.Map(r.tables, func(t *comparedTable) uint32 { return t.OID }))
 	if err != nil {
 		return nil, err
 	}
 
-	for _, table := range after {
-		old, _ := ops.Find(before, func(t *comparedTable) bool { return t.OID == table.OID })
-		effects := compareRows(cmp.Or(old, &comparedTable{}), table)
-		if effects.AddedRows+effects.RemovedRows > 0 || len(effects.Overwrites) > 0 {
-			changed = append(changed, effects)
-		}
-	}
-	return changed, nil
+	changed := ops.Filter(listDocumentColumns(after.tables), func(c documentColumn) bool {
+		old := r.findTable(c.table.OID).findColumn(c.Number)
+		return old != nil && old.keysByRow != nil && c.mayHaveLostKeys(old)
+	})
+	return after, readDocumentKeys(ctx, conn, changed)
 }
 
-// compareRows uses the counts for added and removed rows, because a row with another key is neither.
-func compareRows(before, after *comparedTable) lint.TableEffects {
-	effects := lint.TableEffects{
-		Key:         after.Key,
-		AddedRows:   max(0, after.rowCount-before.rowCount),
-		RemovedRows: max(0, before.rowCount-after.rowCount),
+// findTable returns a table without rows and columns for one that was not read, because that one was empty.
+func (r *rowReading) findTable(oid uint32) *comparedTable {
+	if table, isFound := ops.Find(r.tables, func(t *comparedTable) bool { return t.OID == oid }); isFound {
+		return table
+	}
+	return &comparedTable{}
+}
+
+// findColumn returns nil for a column that is new or dropped.
+func (ct *comparedTable) findColumn(number int) *comparedColumn {
+	column, _ := ops.Find(ct.Columns, func(c *comparedColumn) bool { return c.Number == number })
+	return column
+}
+
+func (ct *comparedTable) queueTotals(batch *pgx.Batch) {
+	totals, targets := []string{"count(*)"}, []any{&ct.rowCount}
+	for _, c := range ct.Columns {
+		totals = append(totals, c.buildTotalsSQL(ct.buildKeySQL()))
+		targets = append(targets, &c.totals)
 	}
 
-	for oldPosition, old := range before.Columns {
-		isSame := func(c comparedColumn) bool { return c.Number == old.Number && c.Type == old.Type }
-		position := slices.IndexFunc(after.Columns, isSame)
-		if position < 0 {
-			continue
+	query := "SELECT " + strings.Join(totals, ", ") + " FROM " + ct.FromSQL
+	batch.Queue(query).QueryRow(func(row pgx.Row) error { return row.Scan(targets...) })
+}
+
+// buildTotalsSQL returns an aggregate for columnTotals. Its checksum also changes if two rows exchange their documents.
+func (c *comparedColumn) buildTotalsSQL(keySQL string) string {
+	name := sqltree.QuoteIdentifier(c.Name)
+	fields := fmt.Sprintf("'Nulls', count(*) - count(%s), 'Values', count(%[1]s)", name)
+	if len(c.EmptyChecksums) > 1 {
+		empty := ops.Map(c.EmptyChecksums, func(checksum int32) string { return fmt.Sprint(checksum) })
+		fields += fmt.Sprintf(" FILTER (WHERE %s NOT IN (%s))", c.ChecksumSQL, strings.Join(empty, ", "))
+	}
+	if c.DocumentSQL != "" {
+		fields += fmt.Sprintf(", 'Bytes', sum(octet_length(%s::text)), 'Checksum', sum(hashint8(%s # %s))",
+			name, c.ChecksumSQL, cmp.Or(keySQL, "0"))
+	}
+	return "json_build_object(" + fields + ")"
+}
+
+// buildKeySQL returns the checksum of a row's primary key, or "" if the table has none.
+func (ct *comparedTable) buildKeySQL() string {
+	columns := ops.Filter(ct.Columns, func(c *comparedColumn) bool { return c.IsKey })
+	if len(columns) == 0 {
+		return ""
+	}
+
+	names := ops.Map(columns, func(c *comparedColumn) string { return sqltree.QuoteIdentifier(c.Name) })
+	return "hashtextextended(ROW(" + strings.Join(names, ", ") + ")::text, 0)"
+}
+
+// queueChecksums must follow queueTotals, whose count says whether the checksums fit into the memory.
+func (r *rowReading) queueChecksums(batch *pgx.Batch, table *comparedTable) {
+	var values []string
+	for i, c := range table.Columns {
+		c.position = i
+		values = append(values, c.ChecksumSQL)
+	}
+	query := fmt.Sprintf("SELECT %s, ARRAY[%s] FROM %s WHERE (SELECT count(*) FROM %[3]s) <= %d",
+		table.buildKeySQL(), strings.Join(values, ", "), table.FromSQL, maxComparedValues/len(values))
+
+	batch.Queue(query).Query(func(rows pgx.Rows) error {
+		valueCount := r.valueCount + int(table.rowCount)*len(values)
+		if valueCount > maxComparedValues {
+			r.lacksChecksums = true
+			return nil
+		}
+		r.valueCount = valueCount
+
+		var key int64
+		var checksums []int32
+		table.checksums = make(map[int64][]int32, table.rowCount)
+		_, err := pgx.ForEachRow(rows, []any{&key, &checksums}, func() error {
+			table.checksums[key] = slices.Clone(checksums)
+			return nil
+		})
+		return err
+	})
+}
+
+// compareReadings omits the tables that are unchanged or gone, and the sequences that were as far behind before.
+func compareReadings(before, after *rowReading, oldCounters, counters countersByOID) *lint.Effects {
+	effects := &lint.Effects{LacksOverwrites: before.lacksChecksums || after.lacksChecksums}
+	for _, table := range after.tables {
+		versions := tableVersions{before: before.findTable(table.OID), after: table}
+		for _, oid := range table.PartOIDs {
+			versions.insertedRows += counters[oid].Inserts - oldCounters[oid].Inserts
 		}
 
-		overwrite := lint.Overwrite{Column: after.Columns[position].Name, IsDocument: old.IsDocument}
-		for key, oldValues := range before.checksums {
-			values, exists := after.checksums[key]
-			if exists && oldValues[oldPosition] != 0 && oldValues[oldPosition] != values[position] {
-				overwrite.Rows++
-			}
+		changes := versions.compareRows()
+		if changes.AddedRows+changes.RemovedRows > 0 || len(changes.Overwrites)+len(changes.Losses) > 0 {
+			effects.Tables = append(effects.Tables, changes)
 		}
-		if overwrite.Rows > 0 {
-			effects.Overwrites = append(effects.Overwrites, overwrite)
+	}
+
+	for _, sequence := range after.sequences {
+		old, _ := ops.Find(before.sequences, func(s comparedSequence) bool { return s.ID == sequence.ID })
+		if sequence.Rows > old.Rows {
+			effects.Sequences = append(effects.Sequences, sequence.LaggingSequence)
 		}
 	}
 	return effects

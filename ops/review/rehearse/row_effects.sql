@@ -1,7 +1,8 @@
 -- The tables with the keys in $1 or the OIDs in $2, and their stored columns. A value of an enum keeps its checksum if
--- its label changes. Generated columns only follow the others.
+-- its label changes. Generated columns only follow the others. Unlike json, jsonb cannot hold the character 0.
 SELECT json_agg(json_build_object(
     'OID', c.oid::bigint,
+    'PartOIDs', ARRAY(SELECT c.oid::bigint UNION SELECT relid::bigint FROM pg_partition_tree(c.oid)),
     'Key', nspname || '.' || relname,
     'FromSQL', CASE relkind WHEN 'r' THEN 'ONLY ' ELSE '' END || format('%I.%I', nspname, relname),
     'Columns', (
@@ -13,6 +14,18 @@ SELECT json_agg(json_build_object(
             CASE typtype
               WHEN 'e' THEN 'coalesce(hashenum(%I), 0)'
               ELSE 'coalesce(hashtext(%I::text COLLATE "C"), 0)'
+            END,
+            attname),
+          'EmptyChecksums', 0 || ARRAY(
+            SELECT hashtext(unnest(CASE
+              WHEN typoutput IN ('json_out'::regproc, 'jsonb_out'::regproc) THEN ARRAY['null', '{}', '[]']
+              WHEN typcategory = 'A' THEN ARRAY['{}']
+              WHEN typcategory = 'S' THEN ARRAY['']
+            END))),
+          'DocumentSQL', format(
+            CASE typoutput
+              WHEN 'jsonb_out'::regproc THEN '%I::jsonb'
+              WHEN 'json_out'::regproc THEN $$replace(%I::text, E'\\u0000', E'\\u0001')::jsonb$$
             END,
             attname),
           'IsKey', EXISTS (

@@ -172,7 +172,7 @@ func (r *rehearsalRun) runFilesOnSmallTables(ctx context.Context) error {
 	}
 	r.trace.usedTables, r.readTables = runner.compareUseCounters(countersBefore, counters)
 	if r.trace.allStepsPassed() {
-		r.trace.Effects = finishRowComparison()
+		r.trace.Effects = finishRowComparison(countersBefore, counters)
 	}
 	return r.recordSchemaChanges(ctx, before)
 }

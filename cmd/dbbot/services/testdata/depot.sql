@@ -133,3 +133,18 @@ UPDATE parts SET specs = jsonb_set(specs, '{grams}', '"0"');
 
 -- file: every document is erased by a missing value
 UPDATE parts SET specs = jsonb_set(specs, '{unit}', specs -> 'units');
+
+-- file: a missing value empties documents
+UPDATE parts SET specs = jsonb_set(specs, '{weight}', specs -> 'weight') WHERE id <= 30;
+-- says: Sets specs to NULL in 30 rows of parts.
+
+-- file: a new key replaces documents
+UPDATE parts SET specs = '{"fragile": true}' WHERE id <= 30;
+-- says: Removes keys from specs in 30 rows of parts.
+
+-- file: a new key joins documents
+UPDATE parts SET specs = specs || '{"fragile": true}' WHERE id <= 300;
+
+-- file: copied ids pass their sequence
+INSERT INTO picks (id, part, amount) SELECT id, id, 1 FROM parts WHERE id > 1;
+-- says: The sequence of picks.id is then behind
