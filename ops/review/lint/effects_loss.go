@@ -135,13 +135,13 @@ func (p *planCheck) followRenames(f Finding) string {
 
 // judgeSequences omits the sequences of which a rule has warned.
 func (p *planCheck) judgeSequences(sequences []LaggingSequence, findingsByStep [][]Finding) (findings []Finding) {
-	isOfSequence := func(f *Finding) bool { return f.Rule == sequenceRule }
+	isOfSequence := func(f *Finding) bool { return f.Rule == SequenceRule }
 	for _, s := range sequences {
 		if slices.ContainsFunc(p.listPredictions(s.Table, findingsByStep), isOfSequence) {
 			continue
 		}
 
-		f := Finding{Rule: sequenceRule, Level: Severe, Table: s.Table, Why: repeatedNumbersText}
+		f := Finding{Rule: SequenceRule, Level: Severe, Table: s.Table, Why: repeatedNumbersText}
 		if !s.IsDescending {
 			f.SaferSQL = buildSetvalSQL(ops.QuoteLiteral(s.NameSQL), s.Table, s.Column)
 		}

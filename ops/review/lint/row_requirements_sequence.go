@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	sequenceRule        = "numbers-begin-anew"
+	// SequenceRule is the rule of a sequence that will return numbers that rows already have.
+	SequenceRule        = "numbers-begin-anew"
 	repeatedNumbersText = "INSERT fails with a duplicate key until the sequence has passed them."
 )
 

@@ -122,7 +122,7 @@ var rules = []rule{
 		"PostgreSQL refuses it: serial types only work for new columns."),
 	newStatementRule("sequence-ends-early", Warning, checkAlterCommands(checkNarrowSequence, pg.AlterTableType_AT_AlterColumnType),
 		"Every INSERT fails once the sequence reaches its end.").withSkipCondition((*judgedStatement).wasCompared),
-	newStatementRule(sequenceRule, Severe, checkSequenceStart, repeatedNumbersText),
+	newStatementRule(SequenceRule, Severe, checkSequenceStart, repeatedNumbersText),
 	newTableRule("type-rebuilds-indexes", Warning, checkAlterCommands(checkIndexRebuild, pg.AlterTableType_AT_AlterColumnType),
 		"It blocks reads and writes of the table meanwhile.").withExpectedLock(readsRows),
 	newTableRule("table-rewrites", Warning, checkAlterCommands(checkTableRewrite, pg.AlterTableType_AT_SetLogged, pg.AlterTableType_AT_SetUnLogged,
