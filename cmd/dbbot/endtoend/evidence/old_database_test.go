@@ -29,6 +29,7 @@ func TestOldDatabaseWorksFromInitToLateRestore(t *testing.T) {
 	} {
 		t.Run(fmt.Sprint(tt.tables, " tables at ", tt.distance), func(t *testing.T) {
 			old := setUpOldTeam(t, tt.tables, tt.distance)
+			old.World.StartWithStoppedClock(t)
 			old.startDbbot()
 			old.measure("a verified backup", old.takeBackup)
 			old.measure("the status", old.expectHealthyStatus)
@@ -49,7 +50,8 @@ func TestOldDatabaseWorksFromInitToLateRestore(t *testing.T) {
 
 type oldTeam struct {
 	*team
-	server hosted.Server
+	server  hosted.Server
+	network *clustertest.Network
 }
 
 // setUpOldTeam runs dbbot init.
@@ -62,7 +64,8 @@ func setUpOldTeam(t *testing.T, tables int, distance time.Duration) oldTeam {
 	w.Shop.Commit(t, "Two years")
 
 	dir, vars := t.TempDir(), w.ListInitVariables()
-	vars["DIRECT_URL"] = clustertest.NewNetwork(t, old.server.SuperuserURL(), distance).URL
+	old.network = clustertest.NewNetwork(t, old.server.SuperuserURL(), distance)
+	vars["DIRECT_URL"] = old.network.URL
 	output := programtest.RunAtTerminal(t, vars, []programtest.Reply{{Question: "Set this up?"}},
 		"init", dir, "--name", "shop", "--repository", w.Shop.Repository, "--backups", t.TempDir(),
 		"--environment", "production", "--lead", "lee", "--channel", "orders")
@@ -77,7 +80,6 @@ func setUpOldTeam(t *testing.T, tables int, distance time.Duration) oldTeam {
 	w.File = filepath.Join(dir, "free_port.yml")
 	programtest.WriteFile(t, w.File, config+`http: {listen: "127.0.0.1:0"}`)
 
-	w.StartWithStoppedClock(t)
 	old.Person("lee")
 	old.Person("ana")
 	return old
