@@ -48,20 +48,20 @@ type attempt struct {
 	hasAnswer         bool    // the server has answered at least one query
 	hasLostPrepared   bool    // the session does not have the prepared statements that dbbot expects
 	statStatementsErr error   // why the schema of pg_stat_statements is unknown
-	repeats           []Query // to run again: they meet their requirements, or their SQL has changed
+	repeats           []Query // to run again: they were skipped, meet their requirements, or have other SQL now
 }
 
 func (a *attempt) run(ctx context.Context, wasOpen bool, queries []Query) error {
 	readsStatStatements := func(q Query) bool { return q.ReadsStatStatements }
 	if a.Server.StatStatementsSchema == "" && slices.ContainsFunc(queries, readsStatStatements) {
-		schemaQuery := Query{Statements: func(Server) []string { return []string{statStatementsSchemaSQL} }}
-		queries = append([]Query{schemaQuery}, queries...)
+		queries = append([]Query{newRoutineQuery(statStatementsSchemaSQL)}, queries...)
 	}
 	err := a.runPipeline(ctx, wasOpen, ops.Map(queries, a.replaceByRequirements))
-	if err != nil || a.repeats == nil {
-		return err
+	for err == nil && len(a.repeats) > 0 {
+		queries, a.repeats = a.repeats, nil
+		err = a.runPipeline(ctx, wasOpen, queries)
 	}
-	return a.runPipeline(ctx, wasOpen, a.repeats)
+	return err
 }
 
 func (a *attempt) handleAnswer(q Query, answer []byte, err error) {
@@ -126,12 +126,14 @@ func (a *attempt) runPipeline(ctx context.Context, wasOpen bool, queries []Query
 
 	a.sentFor = a.Server
 	p := a.session.StartPipeline(ctx)
-	a.sendQueries(p, queries)
-	err := a.receiveAnswers(p, queries, func(q Query, answer []byte, err error) {
+	parts := a.planParts(queries)
+	a.sendParts(p, parts)
+	skipped, err := a.receiveAnswers(p, parts, func(q Query, answer []byte, err error) {
 		silence.Reset(a.Config.AnswerTimeout)
 		a.handleAnswer(q, answer, err)
 	})
 	if err == nil {
+		a.repeats = append(a.repeats, skipped...)
 		return p.Close()
 	}
 

@@ -44,6 +44,7 @@ type Conn struct {
 
 	hasOwnerFallback bool            // the owner's connection runs the queries that this role may not run
 	metRequirements  map[string]bool // by the statement that has checked them
+	provenStatements map[string]bool // routine ones whose last run has succeeded
 
 	useLock    chan struct{}  // holds one element while somebody uses the connection
 	lastUsed   time.Time      // time of the last release
@@ -64,7 +65,7 @@ func NewConn(config ConnConfig) (*Conn, error) {
 	c := &Conn{
 		Config: config, Driver: &address.DriverConfig("").Config, UnknownParameters: address.UnknownParameters,
 		URLSettingsSQL: connect.TransactionSettingsSQL(address.Settings), useLock: make(chan struct{}, 1),
-		metRequirements: map[string]bool{},
+		metRequirements: map[string]bool{}, provenStatements: map[string]bool{},
 	}
 	c.Driver.MaxProtocolMessageBodyLen = maxMessageBytes
 	c.trackSuccessfulDials()
@@ -75,7 +76,7 @@ func (c *Conn) CloneUnconnected() *Conn {
 	clone := &Conn{
 		Config: c.Config, Driver: c.Driver.Copy(), UnknownParameters: c.UnknownParameters,
 		URLSettingsSQL: c.URLSettingsSQL, useLock: make(chan struct{}, 1),
-		hasOwnerFallback: c.hasOwnerFallback, metRequirements: map[string]bool{},
+		hasOwnerFallback: c.hasOwnerFallback, metRequirements: map[string]bool{}, provenStatements: map[string]bool{},
 	}
 	clone.trackSuccessfulDials()
 	return clone

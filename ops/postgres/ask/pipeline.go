@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 	"time"
 
@@ -41,87 +42,168 @@ const (
 	commitSQL              = "COMMIT" // the server counts every ROLLBACK, so a quiet database would seem to fail in every third transaction
 )
 
-// sendQueries sends everything at once, in parts that each end with a sync: the beginning of the transaction, one part for each
-// query, and the end. If a statement fails, the server skips the rest of its part, and the next part begins by going back to
-// the savepoint. Without a transaction, going back fails too, so no query ever runs without the timeouts.
-func (c *Conn) sendQueries(p *pgconn.Pipeline, queries []Query) {
+// pipelinePart has statements that end with one sync. If one of them fails, the server skips the others.
+type pipelinePart struct {
+	opening []string // begins the transaction, or goes back to its savepoint
+	queries []sentQuery
+}
+
+// sentQuery is a query with its SQL for this server.
+type sentQuery struct {
+	Query
+	statements []string
+	args       [][]byte
+}
+
+func (s sentQuery) mayShareSavepoint() bool { return s.IsRoutine && len(s.statements) == 1 }
+
+// planParts ends a part after each query that may fail or leave something behind. The next part goes back to the
+// savepoint. Without a transaction, that fails too, so no query ever runs without the timeouts.
+func (c *Conn) planParts(queries []Query) (parts []pipelinePart) {
+	part := pipelinePart{opening: c.listBeginStatements()}
+	for _, q := range queries {
+		sent := sentQuery{q, q.Statements(c.Server), q.Args}
+		if q.ReadsStatStatements && c.Server.StatStatementsSchema == "" {
+			sent.statements, sent.args = []string{"SELECT NULL"}, nil
+		}
+
+		part.queries = append(part.queries, sent)
+		if !sent.mayShareSavepoint() || !c.provenStatements[sent.statements[0]] {
+			parts = append(parts, part)
+			part = pipelinePart{opening: []string{rollbackToSavepointSQL}}
+		}
+	}
+
+	if len(parts) == 0 {
+		return []pipelinePart{part, {opening: []string{commitSQL}}}
+	}
+	if len(part.queries) > 0 {
+		parts = append(parts, part)
+	}
+	parts[0].opening = append(parts[0].opening, savepointSQL)
+	return append(parts, pipelinePart{opening: []string{rollbackToSavepointSQL, commitSQL}})
+}
+
+func (c *Conn) listBeginStatements() []string {
+	statements := []string{beginSQL}
+	if c.URLSettingsSQL != "" {
+		statements = append(statements, c.URLSettingsSQL)
+	}
+	statements = append(statements, transactionSettingsSQL)
+	if c.session.ParameterStatus("server_encoding") == "SQL_ASCII" {
+		statements = append(statements, rawEncodingSQL)
+	}
+	return statements
+}
+
+// sendParts buffers everything for one round trip.
+func (c *Conn) sendParts(p *pgconn.Pipeline, parts []pipelinePart) {
 	c.prepared.unconfirmed = nil // an interrupted pipeline may have left some
-	beginPart := func(statements ...string) {
+	for _, part := range parts {
 		c.prepared.beginPipelinePart()
-		for _, sql := range statements {
+		for _, sql := range part.opening {
 			p.SendQueryParams(connect.MarkOwnQuery(sql), nil, nil, nil, nil)
 		}
-	}
-	begin := []string{beginSQL}
-	if c.URLSettingsSQL != "" {
-		begin = append(begin, c.URLSettingsSQL)
-	}
-	begin = append(begin, transactionSettingsSQL)
-	if c.session.ParameterStatus("server_encoding") == "SQL_ASCII" {
-		begin = append(begin, rawEncodingSQL)
-	}
-	beginPart(append(begin, savepointSQL)...)
-	p.SendPipelineSync()
-	for _, q := range queries {
-		statements, args := q.Statements(c.Server), q.Args
-		if q.ReadsStatStatements && c.Server.StatStatementsSchema == "" {
-			statements, args = []string{"SELECT NULL"}, nil
+		for _, q := range part.queries {
+			p.SendFlushRequest() // a slow query must not hold back the answers before it
+			c.sendQuery(p, q)
 		}
-		if q.HasForeignSQL { // these statements differ each time, so preparing them would be useless
-			beginPart(append([]string{rollbackToSavepointSQL}, statements...)...)
-			p.SendPipelineSync()
-			continue
-		}
-		beginPart(rollbackToSavepointSQL)
-		last := len(statements) - 1 // only the last statement has arguments
-		for _, sql := range statements[:last] {
-			c.prepared.sendStatement(p, connect.MarkOwnQuery(sql), nil)
-		}
-		c.prepared.sendStatement(p, connect.MarkOwnQuery(statements[last]), args)
 		p.SendPipelineSync()
 	}
-	beginPart(rollbackToSavepointSQL, commitSQL) // nothing of the queries remains
-	p.SendPipelineSync()
 }
 
-// receiveAnswers sends what is buffered and receives the parts in order. handle gets the answer or the error of each query. An
-// error of receiveAnswers itself means that the connection is lost or that the transaction did not begin.
-func (c *Conn) receiveAnswers(p *pgconn.Pipeline, queries []Query, handle receiveFunc) error {
+func (c *Conn) sendQuery(p *pgconn.Pipeline, q sentQuery) {
+	for i, sql := range q.statements {
+		sql = connect.MarkOwnQuery(sql)
+		switch {
+		case q.HasForeignSQL: // these statements differ each time, so preparing them would be useless
+			p.SendQueryParams(sql, nil, nil, nil, nil)
+		case i < len(q.statements)-1:
+			c.prepared.sendStatement(p, sql, nil)
+		default:
+			c.prepared.sendStatement(p, sql, q.args)
+		}
+	}
+}
+
+// receiveAnswers sends what is buffered and receives the parts in order. handle gets the answer or the error of each
+// query that the server has not skipped. An error means that the connection is lost, or that the transaction did not
+// begin or end.
+func (c *Conn) receiveAnswers(p *pgconn.Pipeline, parts []pipelinePart, handle receiveFunc) (skipped []Query, _ error) {
 	sentAt := time.Now()
 	if err := p.Flush(); err != nil {
-		return err
+		return nil, err
 	}
-	_, fault, err := receivePart(p, &c.prepared)
-	if err != nil || fault != nil {
-		return errors.Join(err, fault)
-	}
-	c.roundTrip = time.Since(sentAt)
 
-	for _, q := range queries {
-		answer, fault, err := receivePart(p, &c.prepared)
-		if err != nil {
-			return err
+	for i, part := range parts {
+		results := partResults{pipeline: p, prepared: &c.prepared}
+		_, err := results.receive(len(part.opening))
+		isBeginOrEnd := i == 0 || i == len(parts)-1
+		if err != nil || isBeginOrEnd && results.refusal != nil {
+			return nil, errors.Join(err, results.refusal)
 		}
-		handle(q, answer, fault)
+		if i == 0 {
+			c.roundTrip = time.Since(sentAt)
+		}
+
+		unanswered, err := c.receiveQueries(&results, part.queries, handle)
+		if err != nil {
+			return nil, err
+		}
+		for _, q := range unanswered {
+			skipped = append(skipped, q.Query)
+			delete(c.provenStatements, q.statements[0]) // so that the server cannot skip it again
+		}
+
+		if _, err := results.receive(math.MaxInt); err != nil {
+			return nil, err
+		}
 	}
-	_, fault, err = receivePart(p, &c.prepared)
-	return errors.Join(err, fault)
+	return skipped, nil
 }
 
-// receivePart receives the results of one part. answer is the first value of the last statement, fault is the error with which
-// the server refused a statement, and err means that the connection is lost.
-func receivePart(p *pgconn.Pipeline, prepared *preparedStatements) (answer []byte, fault, err error) {
-	for {
-		result, err := p.GetResults()
+// receiveQueries returns the queries after the first one that has failed.
+func (c *Conn) receiveQueries(results *partResults, queries []sentQuery, handle receiveFunc) ([]sentQuery, error) {
+	for i, q := range queries {
+		answer, err := results.receive(len(q.statements))
+		if err != nil {
+			return nil, err
+		}
+
+		handle(q.Query, answer, results.refusal)
+		if q.mayShareSavepoint() {
+			c.provenStatements[q.statements[0]] = results.refusal == nil
+		}
+		if results.refusal != nil {
+			return queries[i+1:], nil
+		}
+	}
+	return nil, nil
+}
+
+// partResults receives the results of one pipelinePart.
+type partResults struct {
+	pipeline *pgconn.Pipeline
+	prepared *preparedStatements
+	refusal  error // with which the server has ended the part
+	hasEnded bool
+}
+
+// receive reads the results of some statements, at most up to the end of the part. answer is the first value of the
+// last one. An error means that the connection is lost.
+func (pr *partResults) receive(count int) (answer []byte, _ error) {
+	for count > 0 && !pr.hasEnded {
+		result, err := pr.pipeline.GetResults()
 		switch result := result.(type) {
 		case *pgconn.PipelineSync:
-			prepared.endPipelinePart()
-			return answer, fault, nil
+			pr.prepared.endPipelinePart()
+			pr.hasEnded = true
 		case *pgconn.StatementDescription:
 			if result != nil && err == nil {
-				prepared.markNextPrepared()
+				pr.prepared.markNextPrepared()
 			}
 		case *pgconn.ResultReader:
+			count--
 			rows := result.Read()
 			answer, err = nil, rows.Err
 			if len(rows.Rows) > 0 {
@@ -129,17 +211,18 @@ func receivePart(p *pgconn.Pipeline, prepared *preparedStatements) (answer []byt
 			}
 		}
 		if err == nil && result == nil {
-			return nil, nil, errors.New("the server sent fewer answers than expected")
+			return nil, errors.New("the server sent fewer answers than expected")
 		}
 		if err == nil {
 			continue
 		}
 		refusal, isRefusal := errors.AsType[*pgconn.PgError](err)
 		if !isRefusal || strings.HasPrefix(refusal.SeverityUnlocalized, "FATAL") {
-			return nil, nil, err
+			return nil, err
 		}
-		fault = refusal
+		pr.refusal = refusal
 	}
+	return answer, nil
 }
 
 // maxPreparedStatements limits the prepared statements of a session. All queries together need fewer.

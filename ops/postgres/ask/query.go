@@ -29,11 +29,19 @@ type Query struct {
 	ReadsWALPosition    bool // reads the WAL position, among other values
 	MayNeedOwner        bool // the owner's connection runs it if the reading role is not allowed to
 
+	// IsRoutine is for a fixed statement that keeps no setting and no lock on the application's tables. While it
+	// succeeds, it needs no savepoint. Its first failure costs a round trip, and may count as a rollback.
+	IsRoutine bool
+
 	// IsOwnerBetter reports whether an answer to a query that MayNeedOwner counts as a refusal, so that the owner's
 	// connection runs the query again. It may be nil.
 	IsOwnerBetter func(answer []byte) bool
 
 	checksRequirementsOf *Query // set if this query is sent in place of that one
+}
+
+func newRoutineQuery(sql string) Query {
+	return Query{Statements: func(Server) []string { return []string{sql} }, IsRoutine: true}
 }
 
 // Server has the properties of a server on which the SQL of queries depends.

@@ -51,7 +51,9 @@ func (a *attempt) replaceByRequirements(q Query) Query {
 		return q
 	}
 
-	return Query{Statements: func(Server) []string { return []string{sql} }, checksRequirementsOf: &q}
+	check := newRoutineQuery(sql)
+	check.checksRequirementsOf = &q
+	return check
 }
 
 // handleRequirementsAnswer repeats a query whose requirements are met, and refuses any other.
