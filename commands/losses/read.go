@@ -24,7 +24,7 @@ func (t Tools) estimateRows(ctx context.Context, database string, watched []loss
 
 	var estimates postgres.Reading[[]loss.Estimate]
 	minRows := strconv.Itoa(loss.MinLargeRows)
-	query := postgres.QueryInto("row_estimates", &estimates).WithListArgs(keys).WithArgs(minRows)
+	query := postgres.QueryInto("row_estimates", &estimates).WithListArgs(keys).WithArgs(minRows).AsRoutine()
 	header := t.Server.RunQueries(ctx, database, query)
 	if fault := cmp.Or(header.Down, estimates.Fault); fault != nil {
 		return nil, fault

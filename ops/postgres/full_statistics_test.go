@@ -2,8 +2,10 @@ package postgres
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -31,7 +33,7 @@ func TestStatusReadsFullStatisticsWithoutRepeatedScans(t *testing.T) {
 	}
 	pgtest.ExecSQL(t, conn, statements.String(), "SELECT count(*), pg_sleep(0.2) FROM t")
 
-	waitForStatus(t, newTestReader(t, Database{URL: ops.Secret(url)}), func(s Status) bool {
+	status := waitForStatus(t, newTestReader(t, Database{URL: ops.Secret(url)}), func(s Status) bool {
 		return s.Statements.Fault == nil && len(s.Statements.Value.EverSlow) > 0
 	})
 
@@ -39,7 +41,8 @@ func TestStatusReadsFullStatisticsWithoutRepeatedScans(t *testing.T) {
 	testkit.FailOnError(t, err)
 	sql := strings.NewReplacer("{{schema of pg_stat_statements}}", "public",
 		"{{statement of dbbot}}", ownStatementSQL, "{{session of dbbot}}", ownSessionSQL).Replace(string(file))
-	rows, err := conn.Query(t.Context(), "EXPLAIN (ANALYZE, TIMING OFF)\n"+sql, "{}", "{}", "")
+	knownIDs := formatArray(slices.Collect(maps.Keys(status.Statements.Value.Calls)))
+	rows, err := conn.Query(t.Context(), "EXPLAIN (ANALYZE, TIMING OFF)\n"+sql, "{}", "{}", "", knownIDs)
 	testkit.FailOnError(t, err)
 	steps, err := pgx.CollectRows(rows, pgx.RowTo[string])
 	testkit.FailOnError(t, err)

@@ -66,7 +66,7 @@ func toAsk(queries []Query, store func(q Query, conn *ask.Conn, answer []byte, e
 				store(q, conn, answer, err)
 			},
 			HasForeignSQL: q.generateStatements != nil, ReadsBackendPID: q.fileName == ServerQueryFile,
-			MayNeedOwner:        q.readsHistory() || q.fileName == nextIDsQueryFile,
+			MayNeedOwner: q.readsApplicationTables(), IsRoutine: q.isRoutine,
 			IsOwnerBetter:       q.isOwnerBetter,
 			ReadsStatStatements: q.usesStatStatements(), ReadsWALPosition: q.usesWALPosition(),
 		}
@@ -117,6 +117,10 @@ func (q Query) fileText() string {
 // the schema to the search path, because most databases have the extension in public, where others may create objects and so
 // make dbbot run their code.
 const statStatementsPlaceholder = "{{schema of pg_stat_statements}}"
+
+func (q Query) readsApplicationTables() bool {
+	return q.readsHistory() || q.fileName == nextIDsQueryFile
+}
 
 func (q Query) usesStatStatements() bool {
 	return strings.Contains(q.fileText(), statStatementsPlaceholder)

@@ -20,6 +20,7 @@ type Query struct {
 	generateStatements func(version int) []string // returns the statements if they are not in a file
 	sentFor            ask.Server                 // the server that has answered it
 	history            HistoryQuery               // set if the query reads a migration history
+	isRoutine          bool                       // see ask.Query
 	storeAnswer        func(*Status, []byte, *ops.Error)
 }
 
@@ -62,6 +63,12 @@ func (q Query) WithListArgs(lists ...[]string) Query {
 // WithPreludes sets statements that run before the query, in the same transaction.
 func (q Query) WithPreludes(preludes ...string) Query {
 	q.preludes = preludes
+	return q
+}
+
+// AsRoutine makes a frequent query cheaper. See ask.Query for what it must not do.
+func (q Query) AsRoutine() Query {
+	q.isRoutine = true
 	return q
 }
 

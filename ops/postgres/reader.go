@@ -54,6 +54,7 @@ type database struct {
 	statusHistory  statusHistory
 	sizeHistory    sizeHistory
 	statementCache statementCache
+	lastAnswers    lastAnswers
 	loginHistory   loginHistory
 	queryRole      string
 	now            func() time.Time // the clock of statusHistory
@@ -91,6 +92,9 @@ func newDatabase(client *ask.Client, d Database) (*database, error) {
 	opened := &database{Database: d, conns: conns, queryRole: roleOf(d.QueryURL), now: time.Now}
 	riskQueries := opened.latentRiskQueries(nextIDsInStatus, func(s *Status) *LatentRisks { return &s.LatentRisks })
 	opened.statusQueries = append(buildStatusQueries(d), riskQueries...)
+	for i, q := range opened.statusQueries {
+		opened.statusQueries[i].isRoutine = !q.readsApplicationTables()
+	}
 	return opened, nil
 }
 

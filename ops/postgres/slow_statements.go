@@ -317,11 +317,7 @@ func formatArray(ids []int64) string {
 }
 
 // skipKnownStatementTexts changes the statements query of a status so that it does not read texts which dbbot remembers.
-func (s *statementCache) skipKnownStatementTexts(queries []Query, queryRole string) []Query {
-	i := slices.IndexFunc(queries, func(q Query) bool { return q.fileName == "statements" })
-	if i < 0 {
-		return queries
-	}
+func (s *statementCache) skipKnownStatementTexts(q Query, queryRole string) Query {
 	s.mu.Lock()
 	texts, dbbotIDs := maps.Clone(s.texts), slices.Collect(maps.Keys(s.dbbotIDs))
 	s.mu.Unlock()
@@ -331,7 +327,7 @@ func (s *statementCache) skipKnownStatementTexts(queries []Query, queryRole stri
 			knownIDs = append(knownIDs, id)
 		}
 	}
-	q := queries[i].WithArgs(formatArray(dbbotIDs), formatArray(knownIDs), queryRole)
+	q = q.WithArgs(formatArray(dbbotIDs), formatArray(knownIDs), queryRole)
 	store := q.storeAnswer
 	q.storeAnswer = func(status *Status, answer []byte, fault *ops.Error) {
 		store(status, answer, fault)
@@ -340,7 +336,7 @@ func (s *statementCache) skipKnownStatementTexts(queries []Query, queryRole stri
 			s.fillAndRememberTexts(status.Statements.Value.EverSlow, answer, texts)
 		}
 	}
-	return slices.Concat(queries[:i], []Query{q}, queries[i+1:])
+	return q
 }
 
 // fillAndRememberTexts adds the texts to the statements: those in the answer, and those that were known before.

@@ -35,7 +35,7 @@ func (d *database) joinOrStartStatusRead(maxAge time.Duration) *statusRead {
 	}
 
 	s := &Status{LatentRisks: LatentRisks{Encryption: encryptionOf(d.conns.Reader.Driver)}}
-	queries := d.toAsk(s, d.statementCache.skipKnownStatementTexts(d.statusQueries, d.queryRole))
+	queries := d.toAsk(s, ops.Map(d.statusQueries, d.skipKnownFacts))
 	read := &statusRead{database: d, status: s, begunAt: time.Now()}
 	read.Read = d.conns.StartRead(ask.AsReader, queries, func(outcome ask.Outcome) {
 		defer read.markEnded(outcome) // deferred, because the next read uses the history, too

@@ -72,6 +72,10 @@ func (m *Meter) FindLastFailure(database string) Failure {
 // completeFailures adds what is usual at this time of day, the texts and errors of the statements, and the change
 // before them. It does no I/O for a database without failures.
 func (m *Meter) completeFailures(ctx context.Context, status *postgres.Status, checkTTL time.Duration) {
+	if status.Down != nil {
+		return
+	}
+
 	database, failures := status.Target.Database, &status.Failures
 	if failures.Transactions.IsUnusual(status.Thresholds) {
 		failures.Transactions.DailyPercent = m.readHistory(ctx, database).UsualRollbackPercent()

@@ -54,7 +54,9 @@ func NewMeter(reader *postgres.Reader, history HistoryReader) *Meter {
 
 // ReadStatus is Reader.Status with the load, the failures and the slow statements.
 func (m *Meter) ReadStatus(ctx context.Context, database string) postgres.Status {
-	status := m.addLoadAndFailures(ctx, m.reader.Status(ctx, database), checkTTLForQuestions)
+	status := m.reader.Status(ctx, database)
+	status.Load = m.measureIfActive(ctx, status)
+	m.completeFailures(ctx, &status, checkTTLForQuestions)
 	m.reader.AddSlowStatements(ctx, &status)
 	return status
 }
@@ -62,15 +64,26 @@ func (m *Meter) ReadStatus(ctx context.Context, database string) postgres.Status
 // ReadStatusForAlarms is Reader.FreshStatus with the load and the failures. Each instance has its own cache, so
 // a cached status could undo what another instance has just stored.
 func (m *Meter) ReadStatusForAlarms(ctx context.Context, database string) postgres.Status {
-	return m.addLoadAndFailures(ctx, m.reader.FreshStatus(ctx, database), checkTTLForAlarms)
+	status := m.reader.FreshStatus(ctx, database)
+	status.Load = m.measureForAlarms(ctx, status)
+	m.completeFailures(ctx, &status, checkTTLForAlarms)
+	return status
 }
 
-func (m *Meter) addLoadAndFailures(ctx context.Context, s postgres.Status, checkTTL time.Duration) postgres.Status {
-	s.Load = m.measureIfActive(ctx, s)
-	if s.Down == nil {
-		m.completeFailures(ctx, &s, checkTTL)
+// measureForAlarms reads the counters of all statements only for a load that can be critical, because they are many
+// times larger than a status.
+func (m *Meter) measureForAlarms(ctx context.Context, status postgres.Status) postgres.Load {
+	first := status.BusySessions.Value
+	limit := min(status.Thresholds.LoadWarning, status.Thresholds.LoadCritical)
+	if status.Down != nil || len(first.RecentSessions) == 0 || float64(first.BusyCount) >= limit {
+		return m.measureIfActive(ctx, status)
 	}
-	return s
+
+	load := m.sampleSessions(ctx, status, false).summarize()
+	if load.BusySessions < limit {
+		return load
+	}
+	return m.measureIfActive(ctx, status)
 }
 
 // ReadActivity is Reader.Activity with the load.
@@ -96,7 +109,7 @@ func (m *Meter) measureIfActive(ctx context.Context, status postgres.Status) pos
 // measure returns what it knows when ctx ends.
 func (m *Meter) measure(ctx context.Context, status postgres.Status) postgres.Load {
 	database := status.Target.Database
-	load := m.sampleSessions(ctx, status).summarize()
+	load := m.sampleSessions(ctx, status, true).summarize()
 	if !checks.MayBeLoadProblem(load, status.Thresholds) {
 		return load
 	}
@@ -113,14 +126,14 @@ func (m *Meter) measure(ctx context.Context, status postgres.Status) postgres.Lo
 	return load
 }
 
-// sampleSessions also reads the counters of the statements, with its first sample and with each that may be its last.
-func (m *Meter) sampleSessions(ctx context.Context, status postgres.Status) window {
+// sampleSessions can also read the statements' counters, with its first sample and with each that may be its last.
+func (m *Meter) sampleSessions(ctx context.Context, status postgres.Status, withCounters bool) window {
 	w := window{samples: []postgres.SessionSample{status.BusySessions.Value}}
 	for !w.hasEnoughSamples(status.Thresholds) && ops.Sleep(ctx, sampleInterval) {
 		var sample postgres.Reading[postgres.SessionSample]
 		var stats postgres.Reading[postgres.StatementStats]
-		queries := []postgres.Query{postgres.QueryInto("busy_sessions", &sample)}
-		readsCounters := len(w.samples) < minSampleCount || len(w.samples) == maxSampleCount-1
+		queries := []postgres.Query{postgres.QueryInto("busy_sessions", &sample).AsRoutine()}
+		readsCounters := withCounters && (len(w.samples) < minSampleCount || len(w.samples) == maxSampleCount-1)
 		if readsCounters {
 			queries = append(queries, postgres.QueryInto("slow", &stats))
 		}

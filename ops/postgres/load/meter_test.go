@@ -3,6 +3,7 @@ package load
 import (
 	"context"
 	"log/slog"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -129,5 +130,23 @@ func TestHealthyStatusTakesAtMostThreeRoundTripsOnBothConnections(t *testing.T) 
 	status := meter.ReadStatus(t.Context(), "")
 	if count := asReader.Load() + asOwner.Load() - before; count > 3 || len(status.Statements.Value.Slow) == 0 {
 		t.Errorf("got %d round trips and %+v, want at most 3 and a slow statement", count, status.Statements)
+	}
+}
+
+func TestAlarmsReadAllCountersOnlyUnderHighLoad(t *testing.T) {
+	testkit.SkipIfShort(t)
+	for sessions, wantsCounters := range map[int]bool{1: false, 4: true} {
+		t.Run(strconv.Itoa(sessions), func(t *testing.T) {
+			url := pgtest.CreateShop(t, pgtest.TakeServer(t))
+			const sql = "SELECT count(*) FROM generate_series(1, 300000)"
+			clustertest.Exec(t, url, sql)
+			repeatInSessions(t, url, sessions, sql)
+
+			meter := newTestMeter(t, url)
+			read := func() postgres.Load { return meter.ReadStatusForAlarms(t.Context(), "shop").Load }
+			pgtest.PollUntil(t, read, func(l postgres.Load) bool {
+				return l.BusySessions == float64(sessions) && (l.TopStatement().ID != 0) == wantsCounters
+			})
+		})
 	}
 }

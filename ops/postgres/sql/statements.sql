@@ -3,7 +3,8 @@
 -- texts costs many times more than the numbers. So the texts are read only if a listed statement is not in $2, the ids with
 -- known texts. The texts are normalized by the extension, and dbbot redacts them again.
 -- "calls" and "attempts" show which statements no longer succeed. "at" must be read after them.
--- The planner expects a few rows here, and would join thousands in nested loops. So the query has no joins.
+-- "known_calls" has the calls of the ids in $4, in their order, and "calls" has only the others.
+-- The planner expects a few rows here, and would join thousands in nested loops. It cannot do that with FULL JOIN.
 WITH recorded AS MATERIALIZED (
   SELECT queryid, userid, toplevel, calls, total_exec_time, max_exec_time
   FROM {{schema of pg_stat_statements}}.pg_stat_statements(false)
@@ -24,7 +25,13 @@ statement AS MATERIALIZED (SELECT * FROM counted WHERE id IS NULL OR id NOT IN (
 top AS MATERIALIZED (SELECT id, calls, spent, longest FROM statement WHERE id IS NOT NULL ORDER BY spent DESC LIMIT 3),
 slow AS MATERIALIZED (
   SELECT id, calls, spent, longest FROM statement
-  WHERE id IS NOT NULL AND longest >= 0.1 ORDER BY longest DESC LIMIT 200)
+  WHERE id IS NOT NULL AND longest >= 0.1 ORDER BY longest DESC LIMIT 200),
+frequent AS MATERIALIZED (
+  SELECT id, calls, place FROM (
+    SELECT id, direct_calls AS calls FROM statement
+    WHERE id IS NOT NULL AND direct_calls IS NOT NULL AND current_setting('pg_stat_statements.track') <> 'none'
+    ORDER BY 2 DESC, 1 LIMIT 1000) listed
+  FULL JOIN unnest($4::bigint[]) WITH ORDINALITY known (id, place) USING (id))
 SELECT json_build_object(
   'since', extract(epoch FROM clock_timestamp() - stats_reset), 'reset', stats_reset,
   'spent', (SELECT coalesce(sum(spent), 0) FROM statement),
@@ -42,10 +49,8 @@ SELECT json_build_object(
     WHERE datname = current_database() AND state IN ('idle', 'idle in transaction (aborted)')
       AND query_start IS NOT NULL AND NOT {{session of dbbot}}
     ORDER BY query_start DESC LIMIT 100) a),
-  'calls', (SELECT json_object_agg(id, calls) FROM (
-    SELECT id, direct_calls AS calls FROM statement
-    WHERE id IS NOT NULL AND direct_calls IS NOT NULL AND current_setting('pg_stat_statements.track') <> 'none'
-    ORDER BY 2 DESC LIMIT 1000) c),
+  'calls', (SELECT json_object_agg(id, calls) FROM frequent WHERE place IS NULL),
+  'known_calls', (SELECT array_agg(calls ORDER BY place) FROM frequent WHERE place IS NOT NULL),
   'at', clock_timestamp(),
   'own', (SELECT json_agg(DISTINCT id) FROM text WHERE own),
   'texts', (SELECT json_object_agg(id, query) FROM (
