@@ -12,6 +12,7 @@ import (
 
 	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/audit"
@@ -30,6 +31,8 @@ type Database struct {
 	ReadStatus func(context.Context) postgres.Status
 	// ObserveApp checks the health endpoint of the application on this database. ok is false if the check was impossible.
 	ObserveApp func(context.Context) (s problem.Problem, ok bool)
+	// ReadMigrationFiles does not wait for a slow repository. It may be nil.
+	ReadMigrationFiles func(context.Context) migrations.FolderReading
 	// Watches reports whether alarms of this kind are on for the database. If they are turned off, open ones end silently.
 	Watches func(problem.Kind) bool
 	// OnlyOnRequest is for databases that dbbot reads only when people ask.

@@ -50,6 +50,8 @@ func findMigrationProgress(status postgres.Status) migrationProgress {
 	return migrationProgress{Position: history.Position(), IsUnfinished: history.Running != nil || len(failed) > 0}
 }
 
+func (d driftCheck) isClean() bool { return !d.HasProblem && d.IncompleteCount == 0 }
+
 func (d driftCheck) isDue() bool {
 	needsRetry := d.IncompleteCount > 0 && d.IncompleteCount <= maxDriftRetries
 	return needsRetry || d.HasProblem || d.SkippedTicks+1 >= ticksPerDriftCheck
@@ -96,7 +98,7 @@ func (t *tick) checkDriftIfDue(ctx context.Context, target ops.Target) error {
 		return err
 	}
 
-	check, err = t.checkDrift(ctx, target, check, last.ReadAt)
+	check, err = t.checkChangedCatalog(ctx, target, check, last.ReadAt)
 	return errors.Join(err, driftChecks.Write(ctx, t.state, target.Database, check))
 }
 

@@ -92,8 +92,9 @@ func newSchedulerFixture(t testing.TB, edits ...func(*BackupSettings)) *schedule
 		}),
 		StateDB: func() (StateDB, error) { return n.fakeStateDB, nil }, Messenger: &fakeMessenger{}, Coordinator: newFakeCoordinator(), ChannelOf: channels,
 		Incidents: tools, Migrations: tools, Releases: tools, Copies: tools, UndoTables: tools, Losses: tools,
-		Weekly: weekly.Tools{Limits: limits.Tools{}, Problems: problems.Tools{}},
-		Now:    func() time.Time { return n.now }, Log: log, Registry: n.registry,
+		Servers: fakeServer{},
+		Weekly:  weekly.Tools{Limits: limits.Tools{}, Problems: problems.Tools{}},
+		Now:     func() time.Time { return n.now }, Log: log, Registry: n.registry,
 	})
 	return n
 }

@@ -38,8 +38,8 @@ func (t *tick) listMergeTasks() []Task {
 				Name: "merges", Database: name,
 				Activity: "Announcing merges for " + name, Consequence: "Merged migrations get no card for " + name,
 			},
-			Timeout: bot.AnswerTimeout,
-			Run:     func(ctx context.Context) error { return t.checkMergesUnlessMigrating(ctx, target) },
+			Timeout: bot.AnswerTimeout, After: []string{statusesTask.Name},
+			Run: func(ctx context.Context) error { return t.checkMergesUnlessMigrating(ctx, target) },
 		}
 	})
 }
@@ -72,7 +72,7 @@ func (t *tick) checkMergesUnlessMigrating(ctx context.Context, target ops.Target
 		// The first check after the run finds what is left.
 		return cmp.Or(mergeChecks.Write(ctx, t.state, target.Database, mergeCheck{}), errSkipped)
 	}
-	return t.checkMergesAndUpdateCards(ctx, t.state, target, open)
+	return t.checkMergesAndUpdateCards(ctx, target, open)
 }
 
 // mergeChecks has what the last complete check of each database has seen.
@@ -99,39 +99,43 @@ func (m mergeCheck) removeOutdated(pendingIDs []approval.RequestID, startedAt ti
 }
 
 // checkMergesAndUpdateCards ends the pending requests that cannot run any more, and announces what no request covers.
-func (s *Scheduler) checkMergesAndUpdateCards(ctx context.Context, state StateDB, target ops.Target, pending []approval.Request) error {
+func (t *tick) checkMergesAndUpdateCards(ctx context.Context, target ops.Target, pending []approval.Request) error {
 	sleeps := func(d Database) bool { return d.Name == target.Database && d.SuspendsWhenIdle }
-	if slices.ContainsFunc(s.Databases, sleeps) { // no check is recorded during a wipe, so each would wake it
-		if isWiped, err := s.isWiped(ctx, target.Database, false); err != nil || isWiped {
+	if slices.ContainsFunc(t.Databases, sleeps) { // no check is recorded during a wipe, so each would wake it
+		if isWiped, err := t.isWiped(ctx, target.Database, false); err != nil || isWiped {
 			return err
 		}
 	}
 
-	record, err := mergeChecks.Read(ctx, state, target.Database)
+	record, err := mergeChecks.Read(ctx, t.state, target.Database)
 	if err != nil {
 		return err
 	}
 	pendingIDs := ops.Map(pending, func(r approval.Request) approval.RequestID { return r.ID })
-	record.Value = record.Value.removeOutdated(pendingIDs, s.startedAt)
+	record.Value = record.Value.removeOutdated(pendingIDs, t.startedAt)
 	last := record.Value.Merged
+	if len(pending) == 0 && t.isMergeSettled(ctx, target.Database, last) {
+		return nil
+	}
+	t.settledMerges.Delete(target.Database)
 
-	m, err := s.Migrations.CheckMergedMigrations(ctx, target, last)
+	m, err := t.Migrations.CheckMergedMigrations(ctx, target, last)
 	if err != nil || len(m.Due) > 0 {
 		lacksHistory := err == nil && m.CurrentVersion == ""
-		if isWiped, err := s.isWiped(ctx, target.Database, lacksHistory); err != nil || isWiped {
+		if isWiped, err := t.isWiped(ctx, target.Database, lacksHistory); err != nil || isWiped {
 			return err
 		}
 	}
-	if err != nil && s.announcesMerges(target) {
+	if err != nil && t.announcesMerges(target) {
 		return err
 	}
 	if err != nil || m.IsRunning || m.IsSkipped {
 		return nil
 	}
 
-	err = withdrawOutdatedRequests(ctx, state, m, pending)
-	if err == nil && m.Fingerprint != last.Fingerprint && s.announcesMerges(target) {
-		err = s.announceMerges(ctx, state, m)
+	err = withdrawOutdatedRequests(ctx, t.state, m, pending)
+	if err == nil && m.Fingerprint != last.Fingerprint && t.announcesMerges(target) {
+		err = t.announceMerges(ctx, t.state, m)
 	}
 	if errors.Is(err, errChangedMeanwhile) {
 		return nil
@@ -140,8 +144,9 @@ func (s *Scheduler) checkMergesAndUpdateCards(ctx context.Context, state StateDB
 		return err
 	}
 
+	t.rememberSettledMerge(m)
 	record.Value.Merged = m.Summarize()
-	return mergeChecks.WriteIfChanged(ctx, state, record)
+	return mergeChecks.WriteIfChanged(ctx, t.state, record)
 }
 
 // errChangedMeanwhile leaves the work to the next check.

@@ -40,6 +40,7 @@ type Options struct {
 	Heartbeat        Heartbeat
 	MoreTasks        []Task // those that need nothing else of the scheduler
 
+	Servers    ServerReader
 	Incidents  IncidentTools
 	Losses     LossTools
 	Migrations MigrationTools
@@ -101,6 +102,8 @@ type Scheduler struct {
 	queuedRehearsals chan approval.RequestID
 
 	requestsWithoutRehearsal sync.Map // the ids of pending requests that need no rehearsal on rows
+	cleanCatalogs            sync.Map // by database: the cleanCatalog of its last comparison
+	settledMerges            sync.Map // by database: the settledMerge of its last check
 	taskResults              taskResults
 	runs                     *taskRuns
 	hasDownDatabase          atomic.Bool // in the last check

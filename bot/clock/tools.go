@@ -35,6 +35,12 @@ type LossTools interface {
 	CheckLosses(ctx context.Context, status postgres.Status, watchesData bool) ([]problem.Problem, error)
 }
 
+// ServerReader is what the scheduler uses of postgres.Reader.
+type ServerReader interface {
+	CanOwnerLogIn(ctx context.Context, database string) bool
+	ReadCatalogRevision(ctx context.Context, database string) string
+}
+
 // MigrationTools is what the scheduler uses of migrations.Tools.
 type MigrationTools interface {
 	CheckMergedMigrations(context.Context, ops.Target, migrations.MergeSummary) (migrations.MergedMigrations, error)

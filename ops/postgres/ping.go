@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -43,6 +44,19 @@ func (r *Reader) Ping(ctx context.Context, name string) (PingResult, error) {
 		}
 	}
 	return PingResult{Version: s.Server.Value.Version, Replica: s.Server.Value.Replica, RoundTrip: s.RoundTrip}, nil
+}
+
+// CanOwnerLogIn opens and closes a session with the role of the migrations. A kept one would survive a new password.
+func (r *Reader) CanOwnerLogIn(ctx context.Context, name string) bool {
+	_, conns, fault := r.FindDatabase(name)
+	if fault != nil {
+		return false
+	}
+
+	conn := cmp.Or(conns.Owner, conns.Reader).CloneUnconnected()
+	defer conn.Close()
+	_, err := conn.Connect(ctx)
+	return err == nil
 }
 
 // MeasureDistance is Ping with the shortest of several round trips. The first one in a new session also loads its caches.

@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands"
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/commands/losses"
+	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/weekly"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup/service"
@@ -27,6 +28,7 @@ func (a *App) newScheduler(cfg config.Config, tools commands.Tools) *clock.Sched
 		Apps:      tools.Apps,
 		Incidents: tools.Incidents, Migrations: tools.Migrations, Releases: tools.Releases, Copies: tools.Restores,
 		UndoTables: services.NewMigrations(cfg, nil, nil, nil).ForStatements(),
+		Servers:    a.reader,
 		Losses: losses.Tools{
 			Databases: tools.Databases, Server: a.reader,
 			Requests: tools.Requests.Requests, Records: a.State.DeferredStore(),
@@ -73,6 +75,9 @@ func newWatchedDatabase(target ops.Target, tools commands.Tools) clock.Database 
 		ReadStatus: func(ctx context.Context) postgres.Status { return tools.Servers.ReadStatusForAlarms(ctx, name) },
 		ObserveApp: func(ctx context.Context) (problem.Problem, bool) {
 			return tools.Incidents.ObserveAppEndpoints(ctx, target)
+		},
+		ReadMigrationFiles: func(ctx context.Context) migrations.FolderReading {
+			return migrations.ReadFolderForStatus(ctx, settings.Migrations)
 		},
 		SuspendsWhenIdle: settings.SuspendsWhenIdle,
 	}
