@@ -27,6 +27,7 @@ func (t Tools) observeFailingStatements(s postgres.Status, findings, all []ops.F
 		observation.Summary += "; " + f.Summary
 	}
 	if stopping[0].Topic == checks.FailingStatementsTopic {
+		observation.Since = s.Failures.FindBeginning()
 		return addFailure(observation, s)
 	}
 	return observation

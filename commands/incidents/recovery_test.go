@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/incidents"
@@ -99,5 +100,19 @@ func TestHealthyEndpointEndsNoProblemOfAnUnreadOne(t *testing.T) {
 		if open := problem.Recheck(observe(ops.Critical), observe(severity)); len(open) != want {
 			t.Errorf("%s: %d problems stay open, want %d", severity, len(open), want)
 		}
+	}
+}
+
+func TestStatementsWithOneBeginningAreOneProblemSinceThen(t *testing.T) {
+	status := commandtest.HealthyStatus(ops.Target{Database: "orders"})
+	began := status.At.Add(-3 * time.Minute)
+	for _, sql := range []postgres.NormalizedSQL{"DELETE FROM carts", "DELETE FROM items"} {
+		stopped := postgres.StoppedStatement{NoticedAt: began, StatementCheck: postgres.StatementCheck{Query: sql}}
+		status.Failures.Statements = append(status.Failures.Statements, stopped)
+	}
+
+	open := ops.Filter(bareTools.ObserveStatus(status), problem.Problem.IsOpen)
+	if len(open) != 1 || open[0].Kind != problem.StatementsFailing || !open[0].Since.Equal(began) {
+		t.Errorf("got %+v, want failing statements since %s", open, began)
 	}
 }

@@ -28,7 +28,8 @@ type Failures struct {
 type StoppedStatement struct {
 	ID           int64     // queryid in pg_stat_statements
 	TextHash     int64     // see StatementAttempt; 0 if no session was seen with it
-	Since        time.Time // of the first read that lacked its calls
+	Since        time.Time // of the last read with its usual calls
+	NoticedAt    time.Time // of the read after that; the cause may lie between the two
 	UsualRate    float64   // calls a minute; 0 if unknown
 	SuccessCount int64     // since it stopped
 	AttemptCount int       // in pg_stat_activity since its last success; 0 if they are no evidence
@@ -58,7 +59,7 @@ func (f Failures) ListSuspects(limits Thresholds) []StoppedStatement {
 // FindBeginning returns when dbbot first saw the failures.
 func (f Failures) FindBeginning() time.Time {
 	if len(f.Statements) > 0 {
-		return f.Statements[0].Since
+		return f.Statements[0].NoticedAt
 	}
 	return f.Transactions.Since
 }
@@ -247,7 +248,8 @@ func (fh *failureHistory) listStopped(failing FailingTransactions, now time.Time
 
 	for id, history := range fh.statements {
 		statement := StoppedStatement{
-			ID: id, TextHash: textsByID[id], Since: history.stoppedSince, SuccessCount: history.successCount,
+			ID: id, TextHash: textsByID[id], SuccessCount: history.successCount,
+			Since: history.usualUntil, NoticedAt: history.stoppedSince,
 		}
 		if history.regularPeriods >= minRegularPeriods {
 			statement.UsualRate = history.usualRate.predict(time.Minute)

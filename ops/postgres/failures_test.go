@@ -103,3 +103,21 @@ func TestStoppedStatementNeedsEvidenceOfFailure(t *testing.T) {
 		}
 	}
 }
+
+func TestStatementHasStoppedSinceItsLastUsualRead(t *testing.T) {
+	const lastGoodMinute = 5
+	fillChanges := postgres.NewStatusHistory()
+
+	var status postgres.Status
+	for minute := range int64(10) {
+		status.Counters.Value.Commits = 1000 * minute
+		status.Counters.Value.Rollbacks = 100 * max(minute-lastGoodMinute, 0)
+		status.Statements.Value.Calls = map[int64]int64{1: 100 * min(minute, lastGoodMinute)}
+		fillChanges(&status, time.Unix(60*minute, 0))
+	}
+
+	want, got := time.Unix(60*lastGoodMinute, 0), status.Failures.Stopped
+	if len(got) != 1 || !got[0].Since.Equal(want) || !got[0].NoticedAt.Equal(want.Add(time.Minute)) {
+		t.Errorf("got %+v, want one since %s, noticed a minute later", got, want)
+	}
+}
