@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/checks"
+	"github.com/dbbot/dbbot/ops/postgres/errorcause"
 )
 
 const (
@@ -227,6 +228,10 @@ func (i inquiry) judgeDamage() evidence {
 	damage.severity = ops.Critical
 
 	switch c := i.catalogue; {
+	case c.DamagedIndex != "":
+		damage.title = "The index " + plainName(c.DamagedIndex) + " is damaged on the server's disk"
+		damage.fix = answer.Textf("%s %v", errorcause.DamagedIndexFix,
+			answer.RecommendedStatement("REINDEX INDEX "+c.DamagedIndex+";"))
 	case c.DamagedTable != "":
 		damage.title = plainName(c.DamagedTable) + " is damaged on the server's disk"
 	case c.DamagedDatabase != "":

@@ -33,6 +33,7 @@ func TestFactsOfTheServerTellCausesApart(t *testing.T) {
 		pgtest.CreateRole(t, te.productionURL, "departed")
 		clustertest.Exec(t, te.productionURL, productionSQL...)
 		path := clustertest.QueryText(t, te.productionURL, "SELECT pg_relation_filepath('people')")
+		indexPath := clustertest.QueryText(t, te.productionURL, `SELECT pg_relation_filepath('"Order_pkey"')`)
 
 		const prismaDuplicate = "Invalid `prisma.%s.create()` invocation: Unique constraint failed on the fields: (%s)"
 		for pasted, wants := range map[string][]string{
@@ -40,6 +41,9 @@ func TestFactsOfTheServerTellCausesApart(t *testing.T) {
 			fmt.Sprintf(prismaDuplicate, "teacher", "`id`"):         {"Its sequence is ahead of all rows now"},
 			fmt.Sprintf(prismaDuplicate, "gift", "`giver`,`taker`"): {"gifts already has a row with this giver and taker"},
 			fmt.Sprintf(prismaDuplicate, "mapped", "`slug`"):        {"The error names slug"},
+
+			`invalid page in block 3 of relation ` + indexPath: {`REINDEX INDEX public."Order_pkey";`},
+			`index "gone" contains unexpected zero page`:       {"An index", "REINDEX"},
 
 			`violates check constraint "Order_total_check"`:                  {"CHECK ((total > 0))"},
 			`value too long for type character varying(8) modelName: 'Gift'`: {"gifts limits code to 8 characters"},

@@ -16,6 +16,7 @@ type Catalogue struct {
 	Role            *Role    `json:"role"`
 	Databases       []string `json:"databases"` // of the server, if the error names one. That one comes first.
 	DamagedTable    string   `json:"damaged_table"`
+	DamagedIndex    string   `json:"damaged_index"`    // quoted for SQL; set if DamagedTable is an index
 	DamagedDatabase string   `json:"damaged_database"` // set if the damaged file belongs to another database
 
 	Settings          []Setting `json:"settings"` // that end sessions or refuse statements

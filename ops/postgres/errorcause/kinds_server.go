@@ -1,5 +1,9 @@
 package errorcause
 
+// DamagedIndexFix needs no backup, because the table has all that is in its index.
+const DamagedIndexFix = "Rebuild it with REINDEX, which loses no rows, but blocks the table while it runs. " +
+	"Keep your old backups until pg_amcheck finds no other damage."
+
 // serverKinds are errors about the state of the server: its locks, disk, memory and replicas.
 var serverKinds = []Kind{
 	{
@@ -121,6 +125,12 @@ var serverKinds = []Kind{
 		Check:   CheckRestart, Question: "activity",
 	},
 	{
+		pattern: message(`index .{1,130}? contains (?:unexpected zero|corrupted) page`),
+		codes:   "XX002",
+		Title:   "An index on the server's disk is damaged",
+		Fix:     DamagedIndexFix,
+	},
+	{
 		pattern: message(
 			`(?:invalid page|unexpected data beyond EOF) in block \d+ of relation "?(?P<file>\w+/[\w./]*\w)`,
 			`could not (?:(?:read|write) blocks? [\d.]+ in|open) file "?(?P<file>(?:base|global|pg_tblspc)/[\w./]*\w)`,
@@ -129,7 +139,7 @@ var serverKinds = []Kind{
 			`could not locate a valid checkpoint record`, `could not read block`,
 			`multixactid \d+ (?:has not been created yet|does no longer exist)`,
 			`contains (?:unexpected zero|corrupted) page`, `compressed (?:pglz|lz4) data is corrupt`),
-		codes: "XX001 XX002",
+		codes: "XX001",
 		Title: "Data on the server's disk is damaged",
 		Fix: "Keep your old backups, and stop deleting them. Find the damaged tables with pg_amcheck, then restore " +
 			"them from a backup.",

@@ -30,6 +30,8 @@ SELECT json_build_object(
     WHERE w.database IS NOT NULL AND NOT datistemplate),
   'damaged_table', (SELECT pg_filenode_relation(tablespace, number)::text FROM file
     WHERE database = (SELECT oid FROM here)),
+  'damaged_index', (SELECT indexrelid::regclass::text FROM file
+    JOIN pg_index ON indexrelid = pg_filenode_relation(tablespace, number) WHERE database = (SELECT oid FROM here)),
   'damaged_database', (SELECT datname FROM file JOIN pg_database d ON d.oid = database
     WHERE datname <> current_database()),
   'settings', (SELECT json_agg(s ORDER BY role, name) FROM setting s
