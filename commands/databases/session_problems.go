@@ -171,6 +171,14 @@ func isIdleInTransaction(s postgres.Session) bool {
 	return strings.HasPrefix(s.State, "idle in transaction")
 }
 
+// DescribeForgottenTransaction returns a sentence if a session is idle in a transaction, except a backup's or dbbot's.
+func DescribeForgottenTransaction(s postgres.Session) (sentence string, isForgotten bool) {
+	if !isIdleInTransaction(s) || s.IsBackup || strings.HasPrefix(s.Application, ops.DbbotUser) {
+		return "", false
+	}
+	return beginSessionSentence(s).String() + ".", true
+}
+
 func describeSessionKind(s postgres.Session) string {
 	switch {
 	case s.PID == 0:

@@ -25,5 +25,6 @@ func (t Tools) observeBlockedSessions(s postgres.Status, f ops.Finding) problem.
 		observation.Consequence = "Requests that wait for its lock may fail with a timeout."
 		observation.RaiseDelay = s.Thresholds.BlockedCritical * 5 / 6 // checks are not exactly on time
 	}
+	addForgottenTransaction(&observation, s.Target, blocker)
 	return observation
 }

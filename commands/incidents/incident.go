@@ -23,7 +23,7 @@ const (
 
 // IncidentView is the message of an incident, which dbbot keeps up to date. Its title is the worst problem.
 func IncidentView(i alarm.Incident) answer.View {
-	groups := groupAlarms(putCauseFirst(i.ActiveAlarms()))
+	groups := groupAlarms(putCauseFirst(mergeForgottenTransactions(i.ActiveAlarms())))
 	if len(groups) == 0 {
 		return recoveredView(i)
 	}
@@ -85,6 +85,9 @@ func describeCauseAndFix(a alarm.Alarm) (lines []answer.Text) {
 	}
 	if a.Statement != "" {
 		lines = append(lines, answer.Text{answer.LiteralSpan(a.Statement)}, answer.PlainText(a.Consequence))
+	}
+	if a.Suggestion != nil && a.Culprit != "" {
+		lines = append(lines, answer.StoredText(a.Consequence))
 	}
 	if a.Suggestion != nil && a.FixSQL != "" {
 		lines = append(lines, answer.Text{answer.LiteralSpan(a.FixSQL)})
@@ -214,11 +217,15 @@ func acknowledgementButtons(i alarm.Incident) []answer.Button {
 	return nil
 }
 
-// incidentButtons begins with the fixes, the worst problem's first. Only the first button is green.
+// incidentButtons begins with the fixes, the worst problem's first. Only the first button has a colour.
 func incidentButtons(i alarm.Incident, groups []alarmGroup) (buttons []answer.Button) {
 	for _, group := range groups {
 		for _, fix := range group[0].ListSuggestions() {
-			buttons = append(buttons, answer.Button{Name: fix.Name, Style: answer.Primary, Call: fix.Call})
+			button := problems.BuildButton(fix)
+			if button.Confirm == nil {
+				button.Style = answer.Primary
+			}
+			buttons = append(buttons, button)
 		}
 	}
 

@@ -45,6 +45,8 @@ func (t Tools) ObserveStatus(s postgres.Status) []problem.Problem {
 			observations = append(observations, t.observeOverload(s, f))
 		case condition == problem.SessionsBlocked && f.Severity != ops.Unknown:
 			observations = append(observations, t.observeBlockedSessions(s, f))
+		case condition == problem.IdleInTransaction && f.Severity == ops.Critical:
+			observations = append(observations, t.observeIdleTransaction(s, f))
 		case f.Severity != ops.Unknown:
 			observations = append(observations, t.observeFinding(s.Target, condition, f))
 		}

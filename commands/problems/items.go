@@ -62,7 +62,7 @@ func Describe(p problem.Problem) command.Item {
 		Title: formatTitle(p), TitleIsNeeded: true,
 		Headline: describeFacts(p),
 		Advice:   append(answer.NonEmptyTexts(answer.StoredText(p.Fix)), p.Steps...),
-		Buttons:  ops.Map(p.ListSuggestions(), buildButton),
+		Buttons:  ops.Map(p.ListSuggestions(), BuildButton),
 	}
 
 	if p.FixSQL != "" {
@@ -112,8 +112,12 @@ func FormatSummary(p problem.Problem) string {
 	return answer.Capitalize(sentence)
 }
 
-func buildButton(suggestion ops.Suggestion) answer.Button {
+// BuildButton returns a red button with a confirmation if the suggestion has a warning.
+func BuildButton(suggestion ops.Suggestion) answer.Button {
 	button := command.CallButton(suggestion.Call)
 	button.Name = cmp.Or(suggestion.Name, button.Name)
+	if suggestion.Warning != "" {
+		button.Style, button.Confirm = answer.Danger, command.NewRequestConfirm(button.Name+"?", suggestion.Warning)
+	}
 	return button
 }

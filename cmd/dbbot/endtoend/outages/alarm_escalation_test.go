@@ -24,7 +24,8 @@ func TestAcknowledgedAlarmMentionsPeopleAgainWhenItWorsens(t *testing.T) {
 		open := h.AdvanceClock(time.Minute).Open
 		return len(open) == 1 && len(open[0].Alarms) == fleetDatabaseCount
 	})
-	h.expectAnaReceives(worldtest.LaneChannel, ", finally", "🔴 Sessions are blocked on 20 databases\n… @U0ANA, @U0BEN")
+	h.expectAnaReceives(worldtest.LaneChannel, ", finally",
+		"🔴 Sessions are blocked on 20 databases\n… @U0ANA, @U0BEN\nSession … has left a transaction open for ….")
 	h.ClickButton("ana", "Acknowledge", false)
 	h.expectAnaReceives(worldtest.LaneChannel, ", finally",
 		"🔴 Sessions are blocked on 20 databases\n…@U0ANA has acknowledged this, …")
