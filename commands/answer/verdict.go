@@ -40,7 +40,7 @@ func (v View) Verdict() ops.Severity {
 // worstSection returns the first of the sections with the worst severity, or an empty one.
 func (v View) worstSection() (worst Section) {
 	for _, part := range v.Parts {
-		if part.Section != nil && part.Section.Severity > worst.Severity {
+		if part.Section != nil && !part.Section.IsAside && part.Section.Severity > worst.Severity {
 			worst = *part.Section
 		}
 	}

@@ -117,6 +117,7 @@ type Section struct {
 	OnlyInFull bool     `json:"Proof,omitempty"` // shown only with all details
 
 	IsParagraph bool   `json:",omitempty"` // see Paragraph
+	IsAside     bool   `json:"-"`          // it is about something else, so its severity is no part of the verdict
 	Database    string `json:"-"`          // in an answer about several databases, the one that this section is about
 	JSONTitle   string `json:"-"`          // see View
 

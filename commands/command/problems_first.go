@@ -68,7 +68,7 @@ func (rq ReportQuestion) matchShownProblems(view answer.View, ownTopics []ops.To
 }
 
 // MentionCriticalProblem ends an answer with one line about the worst critical problem that it does not show itself.
-// The title stays, but is no longer green.
+// The title and its colour stay, except that it is no longer green.
 func (rq ReportQuestion) MentionCriticalProblem(view answer.View, reports []Report) answer.View {
 	isShown := rq.matchShownProblems(view, nil)
 	critical := ops.Filter(listProblemsOfAll(reports), func(p Item) bool {
@@ -89,6 +89,7 @@ func (rq ReportQuestion) MentionCriticalProblem(view answer.View, reports []Repo
 
 	first.Parts = slices.Clone(first.Parts)
 	line := first.AddParagraph(ops.Critical, answer.Textf("Also: %v", critical[0].FullText()))
+	line.IsAside = true
 	line.Buttons = []answer.Button{CallButton(StatusInfo.Call())}
 	return view
 }

@@ -1,6 +1,7 @@
 package overview_test
 
 import (
+	"reflect"
 	"strings"
 	"testing"
 
@@ -84,5 +85,31 @@ func TestSentenceBeginsOnlyWithProblemsOfItsSubject(t *testing.T) {
 		if got != want || strings.Count(text, "It is bad") > 1 {
 			t.Errorf("%s: got\n%s\nwant the problem %s", kind, text, want)
 		}
+	}
+}
+
+func TestLostRowsGetTheWayBackBeforeAnyOtherProblem(t *testing.T) {
+	for _, kind := range []problem.Kind{problem.SchemaChanged, problem.EndpointFailing} {
+		tools := newHealthyBackups()
+		open := []alarm.Alarm{{Problem: problem.Problem{Database: "orders", Kind: kind, Summary: "It is bad"}}}
+		tools.SetRecords(FakeRecords{Alarms: alarm.State{Open: []alarm.Incident{{Alarms: open}}}})
+
+		got := askAfterRefresh(t, tools, "I deleted some customers by accident")
+		want := askAfterRefresh(t, tools, "restore")
+
+		hasSameStart := got.Title == want.Title && reflect.DeepEqual(got.Parts[0], want.Parts[0])
+		namesProblem := strings.Contains(got.FormatText(), "It is bad")
+		if !hasSameStart || got.Severity != want.Severity || namesProblem != kind.IsUrgent() {
+			t.Errorf("%s: got\n%s\nwant only a critical problem after\n%s", kind, got.FormatText(), want.FormatText())
+		}
+	}
+}
+
+func TestUnrelatedProblemDoesNotColourTheTitle(t *testing.T) {
+	tools := newTwoPendingMigrations(t).Tools
+	tools.SetStatus(FakeStatus{"orders": IncidentStatus(Orders)})
+
+	if got := askAfterRefresh(t, tools, "are there pending migrations"); got.Verdict() != ops.Warning {
+		t.Errorf("got %s\nwant a warning", got.FormatText())
 	}
 }

@@ -70,6 +70,10 @@ func (t Tools) answerWithProblems(
 		return question.Answer(ctx, asker, targets)
 	}
 
+	if path == command.BackupBeforeInfo.Path { // whoever has lost rows knows the problem, and needs the way back
+		asker.HasComplained, asker.IsGuessed = false, true
+	}
+
 	checked := targets
 	if len(targets) == 0 && (asker.HasComplained || path != command.HelpInfo.Path && path != command.WhoamiInfo.Path) {
 		checked = ops.Filter(t.Targets, func(target ops.Target) bool { return asker.IsAllowed(ops.RiskRead, target) })
@@ -138,6 +142,10 @@ func addProblems(
 
 // isRelated reports whether a problem belongs to the subject of a question.
 func isRelated(item command.Item, path string) bool {
+	if path == command.BackupBeforeInfo.Path {
+		return item.Kind == problem.DataWiped || item.Kind == problem.BackupKeyLost
+	}
+
 	kind, _ := ops.Find(problem.ListKinds(), func(d problem.Definition) bool {
 		return d.Kind == item.Kind || item.Kind == "" && d.ShownBy == item.Topic.ID
 	})
