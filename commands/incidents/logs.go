@@ -65,6 +65,14 @@ func LogsCommand(t Tools) command.Command {
 	})
 }
 
+// HasLog reports whether /db logs has any source for a database.
+func (t Tools) HasLog(header postgres.ReportHeader) bool {
+	name := header.Target.Database
+	_, hasProvider := command.FindProviderFeature[logsource.Service](t.Databases[name].Provider)
+	hasApp := slices.ContainsFunc(t.Apps, func(a command.App) bool { return a.Name == name })
+	return header.Server.Value.HasLogSchema || hasProvider || hasApp
+}
+
 // appLogView shows an application's log. If the newest build failed, the end of the build's output follows.
 func (w wantedLogs) appLogView(ctx context.Context) (answer.View, error) {
 	var lines []logsource.Line

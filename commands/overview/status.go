@@ -58,6 +58,7 @@ func (t Tools) databaseStatusView(ctx context.Context, asker command.Asker, targ
 	r.Sections = append(r.Sections, redis.OverviewSection(""), dbbot.OverviewSection(""))
 	view := statusQuestion.ViewOfOne("", r)
 	addAppFailures(&view, asker, s)
+	view = t.noteUncheckedStatements(view, asker, s)
 	addServiceProblems(&view, redis, dbbot)
 	view.Parts = append(view.Parts, charts...)
 	return view
@@ -86,6 +87,7 @@ func (t Tools) statusOverview(ctx context.Context, asker command.Asker, targets 
 		view.Short.Notes = append(view.Short.Notes, versionNotes(statuses)...)
 	}
 	addAppFailures(&view, asker, statuses...)
+	view = t.noteUncheckedStatements(view, asker, statuses...)
 	addServiceProblems(&view, redis, dbbot)
 	return view
 }
@@ -167,17 +169,24 @@ func addAppFailures(v *answer.View, asker command.Asker, statuses ...DatabaseSta
 		v.Short.Notes = append(v.Short.Notes, answer.Textf("%s was not checked. %s", subject, advice))
 	}
 
-	lacksHistory := func(s DatabaseStatus) bool {
-		return s.Status.Down == nil && s.Status.Failures.LacksHistory && !s.isWatched
-	}
-	if asker.AtTerminal && slices.ContainsFunc(statuses, lacksHistory) {
-		const text = "Failing statements were not checked. That needs a running dbbot serve."
-		*v = v.WithNotes(answer.PlainText(text))
-	}
-
 	for _, status := range slices.Backward(statuses) {
 		if section, fails := status.buildAppFailureSection(asker); fails {
 			v.Parts = slices.Insert(v.Parts, 0, answer.Part{Section: &section})
 		}
 	}
+}
+
+// maxStartAge is when a new instance, or the one that runs the checks, has compared the statements.
+const maxStartAge = 2 * time.Minute
+
+func (t Tools) noteUncheckedStatements(v answer.View, asker command.Asker, statuses ...DatabaseStatus) answer.View {
+	lacksHistory := func(s DatabaseStatus) bool { return s.Status.Down == nil && s.Status.Failures.LacksHistory }
+	switch s, found := ops.Find(statuses, lacksHistory); {
+	case !found:
+	case asker.AtTerminal && !s.isWatched:
+		return v.WithNotes(answer.PlainText("Failing statements were not checked. That needs a running dbbot serve."))
+	case t.Self != nil && time.Since(t.Self.ReadProcessState().StartedAt) < maxStartAge:
+		return v.WithNotes(answer.PlainText("Failing statements were not checked yet, because dbbot has just started."))
+	}
+	return v
 }

@@ -32,6 +32,7 @@ type DatabaseStatus struct {
 	localMigrations string // see Tools.DescribeLocalMigrations
 
 	isWatched     bool // a running instance checks it, and stores its problems
+	hasLog        bool // dbbot has a source for /db logs
 	hasOnlyServer bool // all other fields are not read yet
 }
 
@@ -89,6 +90,7 @@ func (t Tools) ReadDatabaseStatus(ctx context.Context, asker command.Asker, targ
 	now := t.repeatChecks(s, releases)
 	now.Results = append(now.Results, providerLimits.CheckLimits(target.Database)...)
 	s.isWatched = t.readRecords().IsCurrent()
+	s.hasLog = t.Incidents.HasLog(s.Status.ReportHeader)
 	s.problems = t.Problems.List(ctx, t.readRecords(), now)
 
 	asker.PartialAnswer.SetReport(statusQuestion, target, s.BuildReport)
@@ -270,6 +272,9 @@ var questionsByTopic = map[ops.Topic]string{
 func (d DatabaseStatus) addFinding(r *command.Report, f ops.Finding, facts command.FindingFacts) {
 	p := r.AddFinding(f, facts)
 	p.Question = questionsByTopic[f.Topic]
+	if p.Question == command.LogsInfo.Path && !d.hasLog {
+		p.Question = ""
+	}
 
 	switch server := d.Status.Server.Value; f.Topic {
 	case migrations.MigrationsTopic:

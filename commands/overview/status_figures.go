@@ -40,6 +40,8 @@ func (d DatabaseStatus) addFigures(r *command.Report) {
 	})
 	size := d.describeSize()
 	figures := []answer.Text{answer.Figure("Connections", connections), answer.Figure("Size", size), d.slowQueryFigure()}
+	traffic := d.DescribeTraffic()
+	figures = append(figures, answer.Figure("Traffic", answer.PlainText(traffic)))
 
 	serverLine := answer.JoinNonEmpty(" · ", d.ConnectionsFigure(), size.String(), d.describeSlowQueries())
 
@@ -55,7 +57,7 @@ func (d DatabaseStatus) addFigures(r *command.Report) {
 		}
 		r.AddUnread(otherServicesTopic, &ops.Error{Message: "not read yet"})
 		r.Short.AddParagraph(ops.NoSeverity, figures...)
-		r.Lines = answer.NonEmptyLines(serverLine)
+		r.Lines = answer.NonEmptyLines(serverLine, answer.Capitalize(traffic))
 		r.Cells = []answer.Text{connections, size}
 		return
 	}
@@ -74,7 +76,8 @@ func (d DatabaseStatus) addFigures(r *command.Report) {
 	} else if !d.Migrations.Configured && !d.backups.Configured {
 		upkeep = "no migrations or backups configured"
 	}
-	r.Lines = answer.NonEmptyLines(serverLine, answer.Capitalize(answer.JoinNonEmpty(" · ", upkeep, replication)))
+	upkeep = answer.JoinNonEmpty(" · ", upkeep, replication)
+	r.Lines = answer.NonEmptyLines(serverLine, answer.Capitalize(traffic), answer.Capitalize(upkeep))
 	r.OverviewLines = answer.NonEmptyLines(d.describeRoleAndSessions())
 	if checks.RunsSlowQuery(d.Status.Activity.Value) {
 		r.OverviewLines = append(r.OverviewLines, d.slowQueryFigure())

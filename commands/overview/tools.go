@@ -79,6 +79,7 @@ type ReleaseChecker interface {
 
 // IncidentFinder repeats the checks of the alarms.
 type IncidentFinder interface {
+	HasLog(postgres.ReportHeader) bool
 	CheckEndpointsAndFindCause(ctx context.Context, target ops.Target) incidents.AppFailure
 	ObserveStatus(status postgres.Status) []problem.Problem
 }

@@ -67,6 +67,7 @@ type Server struct {
 	Provider            Provider `json:"host"`
 	LoadsStatStatements bool     `json:"loads_statements"` // the library of pg_stat_statements is loaded
 	RefusesAlterSystem  bool     `json:"configured"`       // the server refuses ALTER SYSTEM: its settings come from outside PostgreSQL
+	HasLogSchema        bool     `json:"has_log"`          // see ServerLogSetupSQL
 	CommandLineSettings []string `json:"-"`                // settings in its command line, if they were read
 }
 

@@ -27,7 +27,7 @@ var problemRows = map[problem.Kind]problemRow{
 		repair: onServer("ALTER DATABASE {shop} ALLOW_CONNECTIONS true"),
 	},
 	problem.RollbacksUnusual: {
-		pattern: "rolled back|rollbacks rose",
+		pattern: "(are|were) rolled back|rollbacks rose",
 		cause:   rollBackUntilNoticed,
 		repair:  commitTransactions,
 	},

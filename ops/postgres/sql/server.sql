@@ -21,6 +21,7 @@ SELECT json_build_object(
     WHEN to_regrole('supabase_admin') IS NOT NULL THEN 'Supabase' END,
   'configured', coalesce(current_setting('allow_alter_system', true) = 'off', false),
   'loads_statements', current_setting('pg_stat_statements.max', true) IS NOT NULL,
+  'has_log', to_regnamespace('dbbot_log') IS NOT NULL,
   'user', current_user,
   'database', current_database(),
   'backend', pg_backend_pid(),

@@ -41,7 +41,7 @@ var (
 		notChecked: `read, not restored|not verified`, falseClaim: `old, verified|verified by`,
 	}
 	failingRoute = situation{name: "a failing route", harm: `INSERT INTO orders has not succeeded`}
-	rollbacks    = situation{name: "a failing route", harm: `rolled back`}
+	rollbacks    = situation{name: "a failing route", harm: `(are|were) rolled back`}
 )
 
 // source says how to take one source of evidence away.
