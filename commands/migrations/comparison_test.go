@@ -143,6 +143,8 @@ func TestUnfinishedRehearsalMakesPlanUnknown(t *testing.T) {
 		"Not tried: pg_dump is too old.":            {RefusalReason: "pg_dump is too old."},
 		"Not tried: It took longer than 9 seconds.": {StopReason: "It took longer than 9 seconds."},
 		"was not rehearsed. It changes a role.":     {Server: "the same server", Steps: []rehearse.Step{{RefusalReason: "It changes a role."}}},
+
+		"could not compare the values": {HasPassedOnLiveRows: true, Steps: make([]rehearse.Step, 1)},
 	} {
 		s := newComparedFixture(t, "SELECT 1;", compare.Report{})
 		s.Trace = trace

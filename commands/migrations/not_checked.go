@@ -66,6 +66,9 @@ func (m migrationPreview) describeGapsOfRehearsal() (gaps string) {
 	if locale := m.Rehearsal.MissingLocale; locale != "" {
 		gaps = "It was not tried with the locale " + ops.PrintableName(locale) + "."
 	}
+	if effects := m.Rehearsal.Effects; effects != nil && effects.LacksOverwrites {
+		gaps = answer.JoinNonEmpty(" ", gaps, "The tables have too many values to compare each one.")
+	}
 	if m.notTriedSection() == nil {
 		gaps = answer.JoinNonEmpty(" ", gaps, m.describeLiveStatementGap())
 	}

@@ -53,7 +53,7 @@ func classifyFinding(f lint.Finding) harm.Kind {
 		return harm.Fails
 	case slices.Contains(olderCodeRules, f.Rule):
 		return harm.BreaksOlderCode
-	case f.Rule == lint.BrokenCodeRule:
+	case f.Rule == lint.BrokenCodeRule, f.Rule == lint.SequenceRule:
 		return harm.BreaksQueries
 	case f.ChangesAccess():
 		return harm.ChangesAccess

@@ -191,6 +191,8 @@ func (r Result) explainIncompleteRehearsal() string {
 	case reason == "" && skipped >= 0 && skipped < len(r.TracedSteps):
 		name := ops.PrintableName(r.TracedSteps[skipped].Step.Migration.Name)
 		return name + " was not rehearsed. " + trace.Steps[skipped].RefusalReason
+	case reason == "" && trace.HasPassedOnLiveRows && trace.Effects == nil:
+		return "dbbot could not compare the values before and after the files."
 	case trace.Comparison == nil:
 		return reason
 	case slices.ContainsFunc(r.Findings, changesPolicy) && len(trace.Comparison.UntriedRoles) > 0:
