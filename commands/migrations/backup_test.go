@@ -227,7 +227,7 @@ func TestCardOfLossSaysThatValuesAfterItsBackupAreLost(t *testing.T) {
 		s.WithPolicy(policy.Rule{Backup: policy.BeforeMigration}, &FakeRequiredBackups{})
 
 		card := s.Plan(t, line).View.FirstAnswer().FormatText()
-		if strings.Contains(card, "backup. Values written later are lost") != want {
+		if strings.Contains(card, "backup. Affected values written after it are lost") != want {
 			t.Errorf("%s: got\n%s\nwant the lost values: %t", line, card, want)
 		}
 	}

@@ -107,7 +107,7 @@ func (m migrationPreview) uncheckedValuesSection(severity ops.Severity, restrict
 	return fillSection(section, append(lines, restrictions...))
 }
 
-// describeFailingStatements shows the first of the statements that fail with the same error, and counts the others.
+// describeFailingStatements shows the first of the statements that fail for the same cause, and counts the others.
 func describeFailingStatements(statements ...compare.LiveStatement) answer.Text {
 	s, others := statements[0], ""
 	if len(statements) > 1 {

@@ -278,3 +278,9 @@ func (m MergedMigrations) EndedOfferView(version string, others []approval.Reque
 	}
 	return newNotice(ops.NoSeverity, "These migrations are no longer offered for "+name, position)
 }
+
+func newNotice(severity ops.Severity, title string, lead answer.Text) answer.View {
+	notice := answer.NewShort(severity, title)
+	notice.Lead = lead
+	return *notice
+}

@@ -42,18 +42,16 @@ func (m migrationPreview) describeLiveStatementGap() string {
 // notTriedSection says what dbbot has not tried, and why. It is nil if there is nothing. It has no severity if nobody
 // expected a rehearsal, so that scripts keep their exit code.
 func (m migrationPreview) notTriedSection() *answer.Section {
-	section := &answer.Section{ID: "not_tried", Title: "Not tried", Severity: ops.Unknown}
-	reason := m.Unchecked.IncompleteReason
+	reason, severity := m.Unchecked.IncompleteReason, ops.Unknown
 	if reason == "" {
-		section.Severity = ops.NoSeverity
-		reason = m.Unchecked.NoRehearsalReason
+		reason, severity = m.Unchecked.NoRehearsalReason, ops.NoSeverity
 	}
 	if reason == "" {
 		return nil
 	}
 
-	section.Summary = answer.PlainText(answer.JoinNonEmpty(" ", reason, m.describeLiveStatementGap()))
-	return section
+	summary := answer.PlainText(answer.JoinNonEmpty(" ", reason, m.describeLiveStatementGap()))
+	return &answer.Section{ID: "not_tried", Title: "Not tried", Severity: severity, Summary: summary}
 }
 
 // describeGapsOfRehearsal returns the sentences about what a successful rehearsal has not shown. It omits what
@@ -69,7 +67,7 @@ func (m migrationPreview) describeGapsOfRehearsal() (gaps string) {
 	if effects := m.Rehearsal.Effects; effects != nil && effects.LacksOverwrites {
 		gaps = answer.JoinNonEmpty(" ", gaps, "The tables have too many values to compare each one.")
 	}
-	if m.notTriedSection() == nil {
+	if m.Unchecked.IncompleteReason == "" {
 		gaps = answer.JoinNonEmpty(" ", gaps, m.describeLiveStatementGap())
 	}
 	return gaps

@@ -173,7 +173,7 @@ func (m migrationPreview) describeRecoveryGap() string {
 	if !m.Harms.NeedsBackup() {
 		return ""
 	}
-	return " Values written later are lost for good."
+	return " Affected values written after it are lost."
 }
 
 // joinRedactedSQL returns the SQL of all files. If there are several, a comment with its name precedes each.

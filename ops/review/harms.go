@@ -212,7 +212,7 @@ func ListProbedHarms(failures []compare.AccessFailure) (found harm.List) {
 	return found
 }
 
-// listStatementHarms has one harm for each error. It has none if every statement ran only once, because those come
+// listStatementHarms has one harm for each cause. It has none if every statement ran only once, because those come
 // from earlier migrations or from people.
 func listStatementHarms(failing []compare.LiveStatement, probed harm.List) (found harm.List) {
 	isRepeated := func(s compare.LiveStatement) bool { return max(s.Calls, s.CallsOfAllRoles) > 1 }
@@ -222,7 +222,7 @@ func listStatementHarms(failing []compare.LiveStatement, probed harm.List) (foun
 
 	byCalls := func(a, b compare.LiveStatement) int { return cmp.Compare(b.Calls, a.Calls) }
 	failing = slices.SortedStableFunc(slices.Values(failing), byCalls)
-	for _, group := range ops.GroupBy(failing, func(s compare.LiveStatement) compare.ServerError { return s.Error }) {
+	for _, group := range ops.GroupBy(failing, compare.LiveStatement.IdentifyFailure) {
 		h := harm.Harm{
 			Kind: harm.BreaksOlderCode, Object: group[0].Error.Cause, Level: ops.Warning,
 			Evidence: harm.Observed, Detector: harm.Statements, Finding: newFinding(anyStep, ""), Statements: group,

@@ -74,3 +74,16 @@ func TestZeroResultIsNotChecked(t *testing.T) {
 		t.Errorf("verdict = %s, passed = %t", result.Verdict(), result.HasPassedRehearsal())
 	}
 }
+
+func TestStatementsWithOneCauseAreOneHarm(t *testing.T) {
+	var failing []compare.LiveStatement
+	for _, message := range []string{`column "a"`, `column t.a`, `column "a" of relation "t"`} {
+		s := compare.LiveStatement{Error: compare.ServerError{Message: message, Cause: compare.Object{Name: "a"}}}
+		s.Calls = 2
+		failing = append(failing, s)
+	}
+
+	if got := listStatementHarms(failing, nil); len(got) != 1 || len(got[0].Statements) != len(failing) {
+		t.Errorf("got %+v, want one harm with all statements", got)
+	}
+}

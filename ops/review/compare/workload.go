@@ -1,6 +1,7 @@
 package compare
 
 import (
+	"cmp"
 	"context"
 	_ "embed"
 	"errors"
@@ -139,6 +140,11 @@ type StatementReport struct {
 type LiveStatement struct {
 	RecordedStatement
 	Error ServerError // zero if the statement still works
+}
+
+// IdentifyFailure is equal for statements with the same cause. Without a known cause, they need the same error.
+func (l LiveStatement) IdentifyFailure() string {
+	return cmp.Or(l.Error.Cause.String(), l.Error.Message)
 }
 
 func compareStatements(workload Workload, before, after []outcome, changedTables []string) StatementReport {

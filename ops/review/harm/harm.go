@@ -63,7 +63,7 @@ type Harm struct {
 	// Finding has the position, the rule and the sentences. Probes and Statements have their own field for the latter.
 	Finding        lint.Finding
 	AccessFailures []compare.AccessFailure
-	Statements     []compare.LiveStatement // with the same error, the most frequent first
+	Statements     []compare.LiveStatement // with the same cause, the most frequent first
 
 	Repeats List // the same harm, as other detectors have found it
 }
