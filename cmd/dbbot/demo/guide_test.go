@@ -64,6 +64,8 @@ func TestPageStepsLeadFromRollbackToCaughtMistakeInBrowser(t *testing.T) {
 	card := page.waitForMessage(request)
 	page.waitUntil(`!` + findMessageJS(request) + `.innerText.includes("is trying it")`)
 	page.expectEvidenceOfMistake(card)
+	page.pressInMessage(request, "Show plan")
+	page.expectAllStatementsChecked(page.waitForMessage("live statements checked"))
 
 	interruptDemo(t, demo, log)
 }
@@ -111,8 +113,11 @@ func (b *browserPage) pressMerge(outcome string) {
 func (b *browserPage) expectEvidenceOfMistake(card string) {
 	b.Helper()
 	b.expectText(card, `600 values`, `UPDATE products SET stock`, `SELECT stock AS in_stock`)
+}
 
-	counts := regexp.MustCompile(`(\d+) of (\d+) live statements`).FindStringSubmatch(b.readText(card))
+func (b *browserPage) expectAllStatementsChecked(plan string) {
+	b.Helper()
+	counts := regexp.MustCompile(`(\d+) of (\d+) live statements`).FindStringSubmatch(b.readText(plan))
 	if counts == nil || counts[1] != counts[2] {
 		b.Errorf("checked statements = %q, want all, and none of dbbot's backups", counts)
 	}
