@@ -28,15 +28,13 @@ type Document struct {
 // DocumentSection is a Section. Checks that are unknown for the same reason share one section: ID is that of the first
 // check, and MergedIDs are those of the others.
 type DocumentSection struct {
-	ID        string   `json:"id"`
-	MergedIDs []string `json:"merged_ids,omitempty"`
-	// Subject identifies the harm in a paragraph of a plan, so that a later rehearsal can replace it. It may be empty.
-	Subject  string            `json:",omitempty"`
-	Title    string            `json:"title"`
-	Severity ops.Severity      `json:"verdict,omitempty"`
-	Summary  string            `json:"summary,omitempty"`
-	Lines    []string          `json:"lines,omitempty"`
-	Reasons  map[string]string `json:"reasons,omitempty"`
+	ID        string            `json:"id"`
+	MergedIDs []string          `json:"merged_ids,omitempty"`
+	Title     string            `json:"title"`
+	Severity  ops.Severity      `json:"verdict,omitempty"`
+	Summary   string            `json:"summary,omitempty"`
+	Lines     []string          `json:"lines,omitempty"`
+	Reasons   map[string]string `json:"reasons,omitempty"`
 }
 
 // DocumentTable is a Table. Each row is an object with the keys of Columns.

@@ -30,7 +30,7 @@ func (m migrationPreview) harmParagraphs(asker command.Asker) (paragraphs []*ans
 	for i, h := range harms {
 		standsAlone := i < maxShownRisks && (h.Kind == harm.Fails || h.Kind == harm.ChangesAccess)
 		if i == 0 || standsAlone || h.Kind != harms[i-1].Kind || h.Level != harms[i-1].Level {
-			paragraphs = append(paragraphs, &answer.Section{Severity: h.Level, IsParagraph: true})
+			paragraphs = append(paragraphs, answer.Paragraph(h.Level))
 		}
 
 		paragraph := paragraphs[len(paragraphs)-1]

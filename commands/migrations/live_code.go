@@ -41,7 +41,9 @@ func (m migrationPreview) adviceParagraph() *answer.Section {
 	case len(m.Harms.OfKind(harm.BreaksOlderCode).OfDetector(harm.Statements)) > 0 && mayBeOutdated:
 		advice = "These calls may come from earlier releases, so check the live one."
 	}
-	return fillSection(answer.Section{IsParagraph: true, Buttons: buttons}, answer.NonEmptyLines(advice))
+	paragraph := answer.Paragraph(ops.NoSeverity)
+	paragraph.Buttons = buttons
+	return fillSection(*paragraph, answer.NonEmptyLines(advice))
 }
 
 // adviseOnOrder says whether the files can run after the release, if live code is older. A rename has its own advice.

@@ -10,6 +10,7 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/review/lint"
 	"github.com/dbbot/dbbot/ops/review/lint/locking"
 	"github.com/dbbot/dbbot/ops/review/rehearse"
 )
@@ -184,7 +185,7 @@ func TestPlanSaysNotTriedOnRowsOnlyIfRowsMatter(t *testing.T) {
 
 func TestUncountedCastOrWriteIsUnknownUnlessTriedOnRows(t *testing.T) {
 	const sql = "UPDATE orders SET total = add_tax(total) WHERE id = 1"
-	passed := rehearse.Trace{HasRows: true, HasPassedOnLiveRows: true}
+	passed := rehearse.Trace{HasRows: true, HasPassedOnLiveRows: true, Effects: &lint.Effects{}}
 
 	for name, tt := range map[string]struct {
 		trace rehearse.Trace

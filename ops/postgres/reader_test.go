@@ -3,6 +3,7 @@ package postgres
 import (
 	"context"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -49,7 +50,7 @@ func TestWholeStatusFillsEverySection(t *testing.T) {
 		}) {
 			t.Errorf("statements = %+v, want the INSERT among the top ones", v)
 		}
-		if v := historyOf(s); len(v.Rows) != 1 || v.Rows[0] != (migrate.HistoryRow{Version: "2"}) {
+		if v := historyOf(s); !reflect.DeepEqual(v.Rows, []migrate.HistoryRow{{Version: "2"}}) {
 			t.Errorf("migrations = %+v, want version 2", v)
 		}
 		if s.Replication.Value.Receiver != nil || s.Took <= 0 || s.At.IsZero() || s.Thresholds != DefaultThresholds() {
@@ -91,7 +92,7 @@ func TestStatusReadsSupabaseHistoryAndUnfinishedSteps(t *testing.T) {
 		"CREATE TABLE supabase_migrations.schema_migrations (version text NOT NULL PRIMARY KEY, statements text[], name text)",
 		"INSERT INTO supabase_migrations.schema_migrations VALUES ('20240102000000', '{SELECT 2}', 'b'), ('20240101000000', NULL, NULL)")
 	want := []migrate.HistoryRow{{Version: "20240101000000"}, {Version: "20240102000000", Name: "b"}}
-	if s := readStatus(t, r); !slices.Equal(historyOf(s).Rows, want) {
+	if s := readStatus(t, r); !reflect.DeepEqual(historyOf(s).Rows, want) {
 		t.Errorf("history = %+v, want both versions in order", s.MigrationHistory)
 	}
 
@@ -102,7 +103,7 @@ func TestStatusReadsSupabaseHistoryAndUnfinishedSteps(t *testing.T) {
 		('20240104000000_done', '20240104000000', false, 9, now()), ('20240105000000_mended', '20240105000000', false, NULL, NULL),
 		('20240102000000_applied_since', '20240102000000', false, 6, NULL)`)
 	want = append(want, migrate.HistoryRow{Version: "20240103000000", Name: "20240103000000_c", Dirty: true})
-	if s := readStatus(t, r); !slices.Equal(historyOf(s).Rows, want) {
+	if s := readStatus(t, r); !reflect.DeepEqual(historyOf(s).Rows, want) {
 		t.Errorf("history = %+v, want only 20240103000000_c as unfinished", s.MigrationHistory)
 	}
 
@@ -125,7 +126,7 @@ func TestSearchPathFindsHistoryButNoApplicationFunctions(t *testing.T) {
 		"CREATE FUNCTION app.current_database() RETURNS name LANGUAGE sql AS $$ SELECT 'somebody else'::name $$")
 	r := newTestReader(t, withHistory(migrate.GolangMigrate, Database{URL: ops.Secret(url + "&search_path=app,pg_catalog")}))
 	s := readStatus(t, r)
-	if v := historyOf(s).Rows; len(v) != 1 || v[0] != (migrate.HistoryRow{Version: "7", Dirty: true}) {
+	if v := historyOf(s).Rows; !reflect.DeepEqual(v, []migrate.HistoryRow{{Version: "7", Dirty: true}}) {
 		t.Errorf("history = %+v, %+v, want the dirty version 7", v, s.MigrationHistory.Fault)
 	}
 	if s.Server.Value.Database == "somebody else" {
