@@ -92,7 +92,9 @@ func TestMigrationPlanDescribesNewestBackup(t *testing.T) {
 				oneWay + "the one that dbbot takes first.",
 		},
 		{
-			"severe", policy.Rule{Approve: &policy.RequiredApprovals{By: []string{"leads"}, Count: 1, Severe: 3}}, nil,
+			"severe",
+			policy.Rule{Approve: &policy.RequiredApprovals{By: []string{"leads"}, Count: 1, Severe: 3}},
+			nil,
 			"More approvals: critical, dbbot found severe problems, so 3 must approve, not 1",
 		},
 	}
