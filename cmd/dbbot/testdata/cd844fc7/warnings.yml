@@ -136,7 +136,9 @@
 
 - sql: ALTER TABLE customers DROP CONSTRAINT customers_email_key;
   verdict: watch
-  warning: 'customers (email). Upserts on this key then fail, and duplicates are possible.'
+  warning: |-
+    customers (email) loses its unique key. Upserts on this key then fail.
+    Duplicates of customers (email) are then possible.
 
 - sql: ALTER TABLE notes DISABLE ROW LEVEL SECURITY;
   verdict: bad
