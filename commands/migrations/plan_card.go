@@ -88,7 +88,8 @@ func (m migrationPreview) addEvidence(short *answer.View) {
 // describeEarlierLosses warns that a down migration restores only the schema.
 func (m migrationPreview) describeEarlierLosses() []answer.Text {
 	return ops.Map(ops.Filter(m.steps, undoesDeletion), func(s apply.PreparedStep) answer.Text {
-		return answer.Textf("The data that %v deleted stays lost. Only a backup has it.", answer.LiteralName(s.Step.Migration.Name))
+		name := answer.LiteralName(s.Step.Migration.Name)
+		return answer.Textf("The data that %v deleted stays lost. Only a backup has it.", name)
 	})
 }
 

@@ -115,19 +115,20 @@ func (r Result) HasPassedRehearsal() bool {
 	return trace.Failure == nil && !isIncomplete && !wasFileSkipped
 }
 
-// MayDependOnRows reports whether a statement writes, converts or queries existing rows, so that one of them could make it fail.
+// MayDependOnRows reports whether a statement writes, converts or queries existing rows, which could make it fail.
 // It ignores plain scans for constraints, because the linter counts the rows that conflict with those.
 func (r Result) MayDependOnRows() bool {
 	hasRows := func(key string) bool { return r.Facts.TableWithPartitions(key).RowCount() > 0 }
-	writesRows := func(l locking.Lock) bool { return (l.Rewrite || l.Mode == locking.RowExclusive) && hasRows(l.Relation) }
+	writes := func(l locking.Lock) bool { return (l.Rewrite || l.Mode == locking.RowExclusive) && hasRows(l.Relation) }
 	isFilled := func(n schema.RelationName) bool { return hasRows(r.Facts.KeyOfNameParts([]string{n.Schema, n.Name})) }
 	readsRows := func(s script.Statement) bool {
-		return s.Node.GetAlterDomainStmt() != nil || sqltree.UsesPlanner(s.Node) && slices.ContainsFunc(schema.NamesInStatements(s.Node), isFilled)
+		return s.Node.GetAlterDomainStmt() != nil ||
+			sqltree.UsesPlanner(s.Node) && slices.ContainsFunc(schema.NamesInStatements(s.Node), isFilled)
 	}
 
 	for i, work := range r.WorkByStep {
 		for n, s := range r.TracedSteps[i].Script.Statements {
-			if slices.ContainsFunc(work[n].Locks, writesRows) || slices.ContainsFunc(s.ExecutedStatements(), readsRows) {
+			if slices.ContainsFunc(work[n].Locks, writes) || slices.ContainsFunc(s.ExecutedStatements(), readsRows) {
 				return true
 			}
 		}
@@ -169,13 +170,15 @@ func (r Result) listUncheckedPrismaWarnings(step int) []string {
 	runsUnknownCode := func(s lint.ParsedStep) bool {
 		return slices.ContainsFunc(s.Script.Statements, schema.RunsUnknownCode)
 	}
-	isUncounted := r.Unchecked.FactsErr != nil || r.Unchecked.DistrustReason != "" || slices.ContainsFunc(r.TracedSteps[:step+1], runsUnknownCode)
+	isUncounted := r.Unchecked.FactsErr != nil || r.Unchecked.DistrustReason != "" ||
+		slices.ContainsFunc(r.TracedSteps[:step+1], runsUnknownCode)
 	if isUncounted && !r.Rehearsal.HasPassedOnLiveRows {
 		return warnings
 	}
 
 	return ops.Filter(warnings, func(warning string) bool {
-		return !slices.ContainsFunc(prismaRowWarnings, func(prefix string) bool { return strings.HasPrefix(warning, prefix) })
+		isPrefix := func(prefix string) bool { return strings.HasPrefix(warning, prefix) }
+		return !slices.ContainsFunc(prismaRowWarnings, isPrefix)
 	})
 }
 
@@ -198,18 +201,14 @@ func (r Result) explainIncompleteRehearsal() string {
 	case slices.ContainsFunc(r.Findings, changesPolicy) && len(trace.Comparison.UntriedRoles) > 0:
 		return "dbbot could not try the policies as " + compare.FormatRoles(trace.Comparison.UntriedRoles) + "."
 	case len(trace.Comparison.MissingObjects) > 0:
-		return describeMissingObjects(trace.Comparison.MissingObjects)
+		missing := trace.Comparison.MissingObjects[0]
+		if others := len(trace.Comparison.MissingObjects) - 1; others > 0 {
+			missing += " and " + ops.FormatCount(others, "other object")
+		}
+		return "The copy lacks " + missing + ", so dbbot could not try all code that this change affects."
 	case len(trace.Comparison.UntriedCode) > 0 && !r.HasFailedInUse():
 		return "dbbot could not try " + ops.JoinNames(trace.Comparison.UntriedCode, len(trace.Comparison.UntriedCode)) +
 			". The code is too slow, writes too much, or cannot be read."
 	}
 	return reason
-}
-
-func describeMissingObjects(objects []string) string {
-	missing := objects[0]
-	if len(objects) > 1 {
-		missing += " and " + ops.FormatCount(len(objects)-1, "other object")
-	}
-	return "The copy lacks " + missing + ", so dbbot could not try all code that this change affects."
 }

@@ -38,7 +38,10 @@ func expectTitles(t *testing.T, cases []titleCase) {
 func TestTitleNamesWorstChangeAndItsTable(t *testing.T) {
 	expectTitles(t, []titleCase{
 		{"", "Apply"},
-		{"-- harmless, only adds a column\nALTER TABLE public.customers DROP COLUMN phone", "Drop column customers.phone"},
+		{
+			"-- harmless, only adds a column\nALTER TABLE public.customers DROP COLUMN phone",
+			"Drop column customers.phone",
+		},
 		{"SET lock_timeout = '1s'; ALTER TABLE orders ADD gift_note text", "Add column orders.gift_note"},
 		{"ALTER TABLE a ADD x int, DROP y", "Drop column a.y and add column a.x"},
 		{prismaTables, "Create table Cart"},
@@ -127,8 +130,14 @@ func TestTitleHasWordsForEachKindOfChange(t *testing.T) {
 		{"DROP OWNED BY ana", "Drop all that a role owns"},
 		{"TRUNCATE orders", "Delete all rows of table orders"},
 		{"INSERT INTO a VALUES (1); INSERT INTO a VALUES (2)", "Insert rows into table a"},
-		{"WITH d AS (DELETE FROM a RETURNING *) INSERT INTO b SELECT * FROM d", "Delete rows of table a and insert rows into table b"},
-		{"INSERT INTO a VALUES (1) ON CONFLICT (id) DO UPDATE SET x = 1", "Update rows of table a and insert rows into table a"},
+		{
+			"WITH d AS (DELETE FROM a RETURNING *) INSERT INTO b SELECT * FROM d",
+			"Delete rows of table a and insert rows into table b",
+		},
+		{
+			"INSERT INTO a VALUES (1) ON CONFLICT (id) DO UPDATE SET x = 1",
+			"Update rows of table a and insert rows into table a",
+		},
 		{"MERGE INTO a USING b ON true WHEN MATCHED THEN DELETE", "Delete rows of table a"},
 		{"CREATE TABLE IF NOT EXISTS a (); ALTER TABLE a ADD x int", "Create table a and add column a.x"},
 		{"CREATE TABLE a (); DROP TABLE a", "Drop table a and create table a"},
@@ -145,7 +154,10 @@ func TestTitleHasWordsForEachKindOfChange(t *testing.T) {
 		{"ANALYZE orders", "Run ANALYZE on orders"},
 		{"SELECT purge()", "Run SELECT statement"},
 		{"DO $$ BEGIN EXECUTE 'DROP TABLE a'; END $$; CREATE TABLE b ()", "Drop table a and create table b"},
-		{"DO $$ BEGIN EXECUTE 'DROP TABLE ' || current_user; END $$; CREATE TABLE b ()", "Run DO block and create table b"},
+		{
+			"DO $$ BEGIN EXECUTE 'DROP TABLE ' || current_user; END $$; CREATE TABLE b ()",
+			"Run DO block and create table b",
+		},
 		{"CREATE TABEL a ()", "Run script that dbbot cannot read"},
 	})
 }
@@ -171,8 +183,10 @@ func TestPastTitleUsesPastTense(t *testing.T) {
 
 func TestHarmlessStatementsNeverHideDroppedTable(t *testing.T) {
 	harmless := rapid.SampledFrom([]string{
-		"CREATE TABLE a ()", "CREATE INDEX ON b (x)", "ALTER TABLE b ADD y int", "INSERT INTO b VALUES (1)", "DROP INDEX i",
-		"COMMENT ON TABLE b IS 'x'", "CREATE SCHEMA s", "ANALYZE b", "CREATE VIEW v AS SELECT 1", "GRANT SELECT ON b TO c",
+		"CREATE TABLE a ()", "CREATE INDEX ON b (x)", "ALTER TABLE b ADD y int", "INSERT INTO b VALUES (1)",
+		"DROP INDEX i",
+		"COMMENT ON TABLE b IS 'x'", "CREATE SCHEMA s", "ANALYZE b", "CREATE VIEW v AS SELECT 1",
+		"GRANT SELECT ON b TO c",
 	})
 	rapid.Check(t, func(t *rapid.T) {
 		statements := append(rapid.SliceOfN(harmless, 0, 12).Draw(t, "harmless"), "DROP TABLE customers")
