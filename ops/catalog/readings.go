@@ -75,7 +75,7 @@ func CopySQL() string {
 			addFields("view_access"),
 			addList("columns", addList("sequences"), addFields("column_values")),
 			addList("constraints"),
-			addList("indexes", addFields("unique_index_parts")),
+			addList("indexes", addFields("index_scope"), addFields("unique_index_parts")),
 			addList("policies", addFields("policy_conditions")),
 			addList("triggers"),
 			addList("column_grants"),

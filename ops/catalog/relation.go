@@ -96,6 +96,7 @@ type Column struct {
 	BaseType   string   `json:"base_type"`   // of a domain, without its modifier; empty for other types
 	EnumValues []string `json:"enum_values"` // nil for other types
 	IsFilled   bool     `json:"is_filled"`   // a default or a trigger gives it a value
+	DefaultSQL string   `json:"default_sql"` // empty if it has none
 }
 
 // MaxLength returns the limit of a text in characters, or 0 if there is none.
@@ -170,9 +171,12 @@ type Index struct {
 	TypeOrderedColumns []string `json:"type_ordered_columns"` // a type with another order needs a rebuild
 	ExpressionColumns  []string `json:"expression_columns"`   // also in the condition; any new type needs a rebuild
 
+	// From index_scope.
+	Method    string `json:"method"`    // for example "btree"
+	Condition string `json:"condition"` // of a partial index
+
 	// From unique_index_parts.
 	Parts         []string `json:"parts"`          // quoted columns and expressions
-	Condition     string   `json:"condition"`      // of a partial index
 	ColumnNumbers []int    `json:"column_numbers"` // of the columns that the parts use
 
 	// From unique_index_definition, which omits the indexes of constraints.

@@ -30,6 +30,7 @@ JOIN pg_namespace n ON n.oid = relnamespace
 WHERE attrelid = parent.table_oid AND attnum = parent.number;
 
 -- name: column_values
+-- May wait for a lock.
 -- A trigger fills a column with "NEW.x :=", with "NEW.x =" at the start of a statement, or with "INTO NEW.x".
 -- The bits of 7 mean BEFORE INSERT FOR EACH ROW.
 WITH filling_triggers AS (
@@ -47,6 +48,9 @@ SELECT format_type(t.oid, NULL) AS bare_type,
        (SELECT array_agg(enumlabel ORDER BY enumsortorder)
         FROM pg_enum
         WHERE t.typcategory IN ('E', 'A') AND enumtypid IN (t.oid, t.typelem)) AS enum_values,
+       (SELECT pg_get_expr(adbin, adrelid)
+        FROM pg_attrdef
+        WHERE parent.has_default AND adrelid = parent.table_oid AND adnum = parent.number) AS default_sql,
        parent.has_default OR parent.is_identity OR typdefault IS NOT NULL
          OR parent.is_not_null AND EXISTS (SELECT FROM filling_triggers) AS is_filled
 FROM pg_type t

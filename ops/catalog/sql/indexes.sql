@@ -39,10 +39,17 @@ SELECT (SELECT array_agg(attname ORDER BY position)
 FROM pg_index
 WHERE indexrelid = parent.oid;
 
+-- name: index_scope
+-- May wait for a lock.
+SELECT (SELECT amname FROM pg_am WHERE pg_am.oid = relam) AS method,
+       pg_get_expr(indpred, indrelid, true) AS condition
+FROM pg_index
+JOIN pg_class c ON c.oid = indexrelid
+WHERE indexrelid = parent.oid;
+
 -- name: unique_index_parts
 -- May wait for a lock.
 SELECT ARRAY(SELECT pg_get_indexdef(indexrelid, part, true) FROM generate_series(1, indnkeyatts) part) AS parts,
-       pg_get_expr(indpred, indrelid, true) AS condition,
        ARRAY(
          SELECT number FROM unnest(indkey[0:indnkeyatts - 1]) number WHERE number > 0
          UNION
