@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/policy"
+	"github.com/dbbot/dbbot/ops/review/lint"
 )
 
 // shortPlanView has the harms and the advice, then the SQL, and then what dbbot has checked. A card moves the first
@@ -53,6 +54,7 @@ func (m migrationPreview) listCircumstances() (paragraphs []*answer.Section) {
 		answer.Paragraph(ops.Warning, describeCommitDoubts(m.Set.Commit)),
 		m.changedFilesSection(), m.branchConflictSection(), m.unseenDeploymentSection(),
 		m.notTriedSection(), m.uncheckedValuesSection(ops.NoSeverity, m.listUnprovenRestrictions()),
+		answer.Paragraph(ops.NoSeverity, m.describeOpenQuestions()...),
 		m.earlierStatementsSection(), m.waitingStepsSection(), m.otherDatabasesSection(), m.driftSection(),
 	} {
 		if section != nil && len(section.Summary) > 0 {
@@ -83,6 +85,17 @@ func (m migrationPreview) addEvidence(short *answer.View) {
 	if goodNews != "" {
 		paragraph.Severity = short.NotChecked.WithdrawOK(ops.OK)
 	}
+}
+
+// describeOpenQuestions returns the notes about effects that may be intended or harmful.
+func (m migrationPreview) describeOpenQuestions() (lines []answer.Text) {
+	const maxLines = 2
+	for _, f := range m.FindingsOfLevel(lint.Note) {
+		if f.NeedsJudgement && !isAllowed(f) {
+			lines = append(lines, answer.PlainText(f.Message))
+		}
+	}
+	return answer.TruncateLines(maxLines, lines, moreInDetails)
 }
 
 // describeEarlierLosses warns that a down migration restores only the schema.

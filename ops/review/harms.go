@@ -212,11 +212,9 @@ func ListProbedHarms(failures []compare.AccessFailure) (found harm.List) {
 	return found
 }
 
-// listStatementHarms has one harm for each cause. It has none if every statement ran only once, because those come
-// from earlier migrations or from people.
+// listStatementHarms has one harm for each cause. It has none if every statement ran only once.
 func listStatementHarms(failing []compare.LiveStatement, probed harm.List) (found harm.List) {
-	isRepeated := func(s compare.LiveStatement) bool { return max(s.Calls, s.CallsOfAllRoles) > 1 }
-	if !slices.ContainsFunc(failing, isRepeated) {
+	if !slices.ContainsFunc(failing, compare.LiveStatement.IsRepeated) {
 		return nil
 	}
 

@@ -28,10 +28,11 @@ const (
 
 // attempt is a statement that PostgreSQL plans as a role.
 type attempt struct {
-	role     string
-	sql      string
-	executes bool     // the statement also runs
-	outcome  *outcome // gets the result
+	role       string
+	sql        string
+	executes   bool     // the statement also runs
+	readsScans bool     // the outcome gets the scans of the plan
+	outcome    *outcome // gets the result
 }
 
 type outcome struct {
@@ -41,6 +42,7 @@ type outcome struct {
 	missingName    string       // of the column, table or function that PostgreSQL has not found
 	parameterTypes []uint32
 	resultTypes    []resultType
+	scans          []scan
 }
 
 // resultType has the modifier, because PostgreSQL also refuses a prepared statement whose result has another length.
@@ -126,7 +128,12 @@ func (r *request) sendPlan(pipeline *pgconn.Pipeline) {
 	if count := len(r.outcome.parameterTypes); count > 0 {
 		sql += " (NULL" + strings.Repeat(", NULL", count-1) + ")"
 	}
-	if !r.executes {
+	switch {
+	case r.executes:
+	case r.readsScans:
+		pipeline.SendQueryParams(preferIndexesSQL, nil, nil, nil, nil)
+		sql = "EXPLAIN (COSTS OFF, VERBOSE, FORMAT JSON) " + sql
+	default:
 		sql = "EXPLAIN (COSTS OFF) " + sql
 	}
 	pipeline.SendQueryParams(sql, nil, nil, nil, nil)
@@ -143,6 +150,9 @@ func sendAll(ctx context.Context, conn *pgconn.PgConn, requests []*request, send
 	for i, r := range requests {
 		result, rollback := outcomes[2*i], outcomes[2*i+1]
 		err = cmp.Or(err, r.storeResult(result.Description, result.Err), rollback.Err)
+		if err == nil && r.readsScans && result.Err == nil && result.Value != nil {
+			r.outcome.scans, err = parseScans(result.Value)
+		}
 	}
 	return err
 }

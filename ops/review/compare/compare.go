@@ -61,14 +61,16 @@ type Report struct {
 
 // Snapshot is the state of a scratch database at one moment.
 type Snapshot struct {
-	application  Application
-	tables       []table
-	access       schema.Facts
-	catalogue    *probe.Catalogue
-	probes       *probe.Examination
-	calls        []call    // of the functions that existed before the migration
-	statements   []outcome // in the order of the workload
-	untriedRoles []string
+	application   Application
+	tables        []table
+	relations     map[string]catalog.Relation // by key, with partitions
+	searchedNames []string                    // see listSearchedNames
+	access        schema.Facts
+	catalogue     *probe.Catalogue
+	probes        *probe.Examination
+	calls         []call    // of the functions that existed before the migration
+	statements    []outcome // in the order of the workload
+	untriedRoles  []string
 }
 
 // TakeSnapshot examines the database before the migration. It changes nothing.
@@ -100,6 +102,8 @@ func (s *Snapshot) CompareWithPresent(ctx context.Context, conn *pgx.Conn) (Repo
 		report.LostKeys = append(report.LostKeys, pair.lookBehindView(after.tables).findLostKeys()...)
 		report.Findings = slices.Concat(report.Findings, pair.findShortSequences(), pair.compareView(after))
 		report.Findings = append(report.Findings, s.findKeptRules(after, pair)...)
+		report.Findings = append(report.Findings, s.findChangedDefaults(after, pair)...)
+		report.Findings = append(report.Findings, pair.findOldNamesInTriggers(report.Findings)...)
 		hasOtherRows := slices.ContainsFunc(report.RowChanges, func(c access.RowChange) bool { return c.Table == string(pair.before.Key) })
 		if hasOtherRows || s.hasOtherAccess(after, pair.before.Key) {
 			report.LiveUses = append(report.LiveUses, listLiveUses(s.application.Workload, pair.before.Key)...)
@@ -118,6 +122,7 @@ func (s *Snapshot) CompareWithPresent(ctx context.Context, conn *pgx.Conn) (Repo
 		}
 	}
 
+	report.LostIndexes = s.findLostIndexes(after)
 	s.addCausesOfMissingNames(after)
 	for _, key := range report.LostKeys {
 		addKeyToUpsertErrors(key, s.application.Workload, after.statements)
@@ -169,12 +174,15 @@ func takeSnapshot(ctx context.Context, conn *pgx.Conn, application Application, 
 	}
 
 	s.tables = listTables(&database)
+	s.relations = mapRelations(&database)
 	s.access = schema.NewAccessFacts(&database)
 	s.catalogue = probe.NewCatalogue(&database, application.Options)
 	if earlier != nil {
 		s.catalogue.KeepConditions(earlier.catalogue)
+		s.searchedNames = earlier.searchedNames
 	} else {
 		s.catalogue.LimitToAffected(application.Migration)
+		s.searchedNames = s.listSearchedNames()
 	}
 	s.statements = make([]outcome, len(application.Workload.Statements))
 	s.untriedRoles, err = s.tryAsRoles(ctx, conn, append(s.callAttempts(), s.statementAttempts()...))

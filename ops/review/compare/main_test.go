@@ -86,3 +86,16 @@ func lintMigrationOf(t *testing.T, conn *pgx.Conn, application Application, sche
 func formatMessages(findings []lint.Finding) string {
 	return formatAll(findings, func(f lint.Finding) string { return f.Message })
 }
+
+// newRepeatingApplication has sent each statement five times.
+func newRepeatingApplication(migrationSQL string, statements ...string) Application {
+	step := lint.ParsedStep{Script: script.Parse([]byte(migrationSQL))}
+	recorded := ops.Map(statements, func(sql string) RecordedStatement {
+		return RecordedStatement{Role: "app", Text: sql, Usage: Usage{Calls: 5}}
+	})
+
+	return Application{
+		NamedTables: lint.MentionedRelations([]lint.ParsedStep{step}),
+		Workload:    Workload{Total: len(recorded), Statements: recorded},
+	}
+}

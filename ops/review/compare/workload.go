@@ -86,6 +86,9 @@ type Usage struct {
 	Since           time.Time // when PostgreSQL began to count
 }
 
+// IsRepeated is false for a statement that ran only once. Those come from earlier migrations or from people.
+func (u Usage) IsRepeated() bool { return max(u.Calls, u.CallsOfAllRoles) > 1 }
+
 // ReadWorkload only reads, and is the one function of this package for the real database. The session's search path
 // must be pg_catalog. If there are too many statements, it prefers those that name one of the relations.
 func ReadWorkload(
@@ -120,6 +123,7 @@ func (s *Snapshot) statementAttempts() (attempts []attempt) {
 		if refresh := parseRefresh(sql); refresh != nil {
 			a.sql, a.executes = formatRefreshWithoutData(refresh), true
 		}
+		a.readsScans = !a.executes && statement.IsRepeated() && s.mayUseNamedTable(statement)
 		attempts = append(attempts, a)
 	}
 	return attempts

@@ -33,6 +33,12 @@ func (p *planCheck) addResultFindings(steps []ParsedStep, findingsByStep [][]Fin
 		}
 	}
 
+	for _, lost := range comparison.LostIndexes {
+		if !slices.ContainsFunc(known, lost.isReportedBy) {
+			add(p.judgeLostIndex(lost), p.findCauseOfLostIndex(lost))
+		}
+	}
+
 	if effects := steps[0].Rehearsal.Effects; effects != nil {
 		for _, f := range p.judgeEffects(*effects, known, findingsByStep) {
 			f.IsFromRehearsal = true

@@ -208,6 +208,22 @@ var columnExamples = []ruleExample{
 		},
 	},
 	{
+		rule: "time-of-migration",
+		reported: []string{
+			"ALTER TABLE small ADD created_at timestamptz NOT NULL DEFAULT now()",
+			`ALTER TABLE small ADD "createdAt" timestamp(3) NOT NULL DEFAULT CURRENT_TIMESTAMP`,
+			"ALTER TABLE small ADD paid_at timestamp DEFAULT timezone('utc'::text, now())",
+			"ALTER TABLE small ADD day date DEFAULT now()::date; UPDATE small SET note = 'x' WHERE id = 1",
+		},
+		accepted: []string{
+			"ALTER TABLE empty ADD created_at timestamptz DEFAULT now()",
+			"ALTER TABLE small ADD created_at timestamptz, ALTER created_at SET DEFAULT now()",
+			"ALTER TABLE small ADD day date DEFAULT CURRENT_DATE; UPDATE small SET day = note::date",
+			"ALTER TABLE small ADD author text DEFAULT CURRENT_USER",
+			"CREATE TABLE t (a int); ALTER TABLE t ADD day date DEFAULT CURRENT_DATE",
+		},
+	},
+	{
 		rule: "column-rewrites",
 		reported: []string{
 			"ALTER TABLE big ADD COLUMN x uuid DEFAULT gen_random_uuid()",

@@ -37,6 +37,7 @@ type Comparison struct {
 
 	// Findings are about dropped values, broken calls and triggers, enums, sequences and views. They have no position yet.
 	Findings      []Finding
+	LostIndexes   []LostIndex
 	FilledColumns []string // as "public.orders.note": a default, a trigger or all recorded INSERTs give them a value
 	UnnamedDrops  []string // objects that are gone although no statement names them, for example "policy orders.own"
 

@@ -64,6 +64,7 @@ type Finding struct {
 	LosesData        bool           // rows or values are lost
 	IsConfirmed      bool           // PostgreSQL has found rows that make the statement fail
 	IsFromRehearsal  bool           // a comparison of the copy has found it, and no rule
+	NeedsJudgement   bool           // only people know whether it harms, so a card also shows a note
 	Holder           *schema.Holder // the session for which the run would have to wait; nil if there is none
 	OffendingRowsSQL string         // the query that finds the rows that cause the finding; empty if no rows do
 	AllowReason      string         // why the file allows the finding, which then has no effect; empty if not allowed
@@ -74,6 +75,7 @@ type Finding struct {
 
 	command       *pg.AlterTableCmd // the command of ALTER TABLE that the finding is about
 	lockedTable   *schema.Table     // before the statement; nil unless the blocked time decides the level
+	indexName     string            // of a dropped index
 	hasOtherHarm  bool              // so a short time does not lower the level
 	alreadyExists bool              // the statement creates something that exists
 }

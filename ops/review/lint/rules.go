@@ -6,11 +6,15 @@ import (
 
 const (
 	renameBreaksCode = "Live code fails after the migration, and new code fails before it."
+	usedIndexRule    = "used-index-dropped"
 	usedIndexText    = "These queries then read the whole table."
 )
 
 // LockHeldRule is the rule of a lock that lasts while a later statement works.
 const LockHeldRule = "lock-held"
+
+// DefaultRule is the rule of a changed default.
+const DefaultRule = "default-changed"
 
 // rules are all rules, except those of package access. Findings about a statement are shown in this order.
 var rules = []rule{
@@ -85,7 +89,7 @@ var rules = []rule{
 		"CREATE INDEX CONCURRENTLY avoids that."),
 	newTableRule("drop-index-blocks", Warning, checkBlockingDropIndex,
 		"It waits for all transactions that use the table, and new queries wait behind it."),
-	newStatementRule("used-index-dropped", Severe, checkDropUsedIndex,
+	newStatementRule(usedIndexRule, Severe, checkDropUsedIndex,
 		usedIndexText),
 	newTableRule("reindex-blocks", Warning, checkBlockingReindex,
 		"REINDEX CONCURRENTLY avoids that."),
@@ -161,8 +165,10 @@ var rules = []rule{
 	newStatementRule("rename", Severe, checkRename, renameBreaksCode),
 	newFileRule("required-column", Warning, checkRequiredColumns,
 		"INSERTs of live code that leave it out then fail."),
-	newStatementRule("default-changed", Note, checkAlterCommands(checkChangeDefault, pg.AlterTableType_AT_ColumnDefault),
+	newStatementRule(DefaultRule, Note, checkAlterCommands(checkChangeDefault, pg.AlterTableType_AT_ColumnDefault),
 		"Code that leaves the column out then writes another value."),
+	newStatementRule("time-of-migration", Note, checkAlterCommands(checkTimeDefault, pg.AlterTableType_AT_AddColumn),
+		"They then look new."),
 	newStatementRule("drop-not-null", Note, checkAlterCommands(checkDropNotNull, pg.AlterTableType_AT_DropNotNull),
 		"Code that reads the column may now get NULL."),
 	newStatementRule("enum-replaced", Warning, checkEnumReplaced,

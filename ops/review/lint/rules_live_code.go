@@ -36,7 +36,7 @@ func (j *judgedStatement) createsRelationLater(key string) bool {
 
 // tableStateRules report what changes for the users of a table. That does not matter if the table is gone.
 var tableStateRules = []string{
-	"drop-column", "drop-index-blocks", "used-index-dropped", "closes-for-a-moment", "default-changed", "drop-not-null",
+	"drop-column", "drop-index-blocks", usedIndexRule, "closes-for-a-moment", DefaultRule, "drop-not-null",
 	"rename-column", "triggers-off", "drop-locks-referenced",
 }
 

@@ -226,7 +226,7 @@ func (j *judgedStatement) reportDroppedIndexIfUsed(table, name string) {
 		return
 	}
 
-	f, uses := Finding{Table: table}, ops.FormatCount(int(index.UseCount), "time")
+	f, uses := Finding{Table: table, indexName: name}, ops.FormatCount(int(index.UseCount), "time")
 	if advice := j.schema.Tool.Definition().Advice.DroppedIndex; advice != "" {
 		f.Why = usedIndexText + " " + advice
 	}

@@ -1,0 +1,130 @@
+package compare
+
+import (
+	"encoding/json"
+	"errors"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog"
+	"github.com/dbbot/dbbot/ops/postgres/explain"
+	"github.com/dbbot/dbbot/ops/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/sql/sqltree"
+)
+
+// preferIndexesSQL makes the planner choose the plan that visits the fewest rows, also for empty tables.
+const preferIndexesSQL = `SELECT pg_catalog.set_config(name, '0', true)
+FROM pg_catalog.unnest(ARRAY[
+  'enable_seqscan', 'enable_hashjoin', 'enable_mergejoin', 'seq_page_cost', 'random_page_cost'
+]) name`
+
+// scan is a step of a plan that reads a table.
+type scan struct {
+	relation       string // its key
+	alias          string
+	index          string // empty for a sequential scan
+	indexCondition string
+	filter         string
+	isLimited      bool // it stops when a LIMIT has enough rows
+}
+
+// parseScans reads the result of EXPLAIN (VERBOSE, FORMAT JSON).
+func parseScans(text []byte) (scans []scan, err error) {
+	var plans []struct{ Plan *explain.PlanNode }
+	if err := json.Unmarshal(text, &plans); err != nil {
+		if _, isUtility := errors.AsType[*json.UnmarshalTypeError](err); !isUtility { // a rule may add "Notify"
+			return nil, err
+		}
+	}
+
+	for _, p := range plans {
+		if p.Plan != nil {
+			scans = append(scans, listScans(p.Plan, scan{})...)
+		}
+	}
+	return scans, nil
+}
+
+// blockingSteps read all their input before they return a row.
+var blockingSteps = []string{"Sort", "Aggregate", "WindowAgg", "Hash", "SetOp"}
+
+// listScans gets in current what the steps above have shown. The step of a bitmap has an index, but no table.
+func listScans(step *explain.PlanNode, current scan) (scans []scan) {
+	if step.SubplanName != "" || step.Relationship == "Inner" || slices.Contains(blockingSteps, step.NodeType) {
+		current.isLimited = false
+	}
+	if step.NodeType == "Limit" {
+		current.isLimited = true
+	}
+	if step.Table != "" {
+		current.relation = schema.RelationKey(step.Schema, step.Table)
+		current.alias = step.Alias
+		current.filter = string(step.Filter)
+	}
+
+	if step.Index != "" || step.NodeType == "Seq Scan" {
+		current.index = step.Index
+		current.indexCondition = string(step.IndexCondition)
+		scans = append(scans, current)
+	}
+	for _, child := range step.Children {
+		scans = append(scans, listScans(child, current)...)
+	}
+	return scans
+}
+
+// hasColumn reports whether a condition of this scan uses a column of its table, followed by the suffix.
+func (s scan) hasColumn(condition, column, suffix string) bool {
+	alias := regexp.QuoteMeta(sqltree.QuoteIdentifier(s.alias))
+	name := regexp.QuoteMeta(sqltree.QuoteIdentifier(column) + suffix)
+	isFound, _ := regexp.MatchString(`(^|[ (])(`+alias+`\.)?`+name+`($|[ ),:\[])`, condition)
+	return isFound
+}
+
+// findIndex returns the zero index for a sequential scan.
+func (s *Snapshot) findIndex(read scan) catalog.Index {
+	index, _ := ops.Find(s.relations[read.relation].Indexes, func(i catalog.Index) bool { return i.Name == read.index })
+	return index
+}
+
+// findRootTable returns the partitioned table of a partition, and otherwise the relation itself.
+func (s *Snapshot) findRootTable(key string) string {
+	for s.relations[key].Parent != "" {
+		key = s.relations[key].Parent
+	}
+	return key
+}
+
+func (s *Snapshot) filterScans(scans []scan, table string) []scan {
+	return ops.Filter(scans, func(read scan) bool { return s.findRootTable(read.relation) == table })
+}
+
+func mapRelations(d *catalog.Database) map[string]catalog.Relation {
+	byKey := map[string]catalog.Relation{}
+	for _, r := range d.Relations {
+		byKey[r.Key] = r
+	}
+	return byKey
+}
+
+// listSearchedNames returns all views, and the tables that the migration names directly or through an index. Plans
+// are large, so dbbot reads only those of statements with these names. They are in lower case.
+func (s *Snapshot) listSearchedNames() (names []string) {
+	named := s.application.NamedTables
+	isNamed := func(index catalog.Index) bool { return slices.Contains(named, index.Name) }
+
+	for key, r := range s.relations {
+		if r.Kind == catalog.View || slices.Contains(named, r.Name) || slices.ContainsFunc(r.Indexes, isNamed) {
+			_, name := schema.SplitKey(s.findRootTable(key))
+			names = append(names, strings.ToLower(name))
+		}
+	}
+	return names
+}
+
+func (s *Snapshot) mayUseNamedTable(statement RecordedStatement) bool {
+	text := strings.ToLower(statement.Text)
+	return slices.ContainsFunc(s.searchedNames, func(name string) bool { return strings.Contains(text, name) })
+}
