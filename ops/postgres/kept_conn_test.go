@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"log/slog"
@@ -83,23 +84,14 @@ func TestStatusShowsSilentServerAsDownUntilItAnswersAgain(t *testing.T) {
 // If a server stops answering, dbbot says so, keeps what it has read, and says that the rest is missing.
 func TestStatusKeepsPartialResultsIfServerStopsAnswering(t *testing.T) {
 	testkit.SkipIfShort(t)
-	c := pgtest.TakeServer(t)
-	databaseURL := pgtest.CreateShop(t, c)
-	p := proxytest.Start(t, c.URL("postgres"))
-	r := newTestReader(t, Database{URL: ops.Secret(p.URLThrough(databaseURL)), AnswerTimeout: shortAnswerTimeout})
-	injectPreludes(r, map[string]string{"tables": "SELECT pg_sleep(0.9)"})
-	first := readStatus(t, r)
-	seen := make(chan Status, 1)
-	go func() { seen <- r.Status(context.Background(), "orders") }()
-	watcher := clustertest.Connect(t, databaseURL)
-	for asleep := false; !asleep; {
-		if err := watcher.QueryRow(t.Context(), "SELECT EXISTS (SELECT FROM pg_stat_activity WHERE pid = $1 AND wait_event = 'PgSleep')",
-			first.Server.Value.BackendPID).Scan(&asleep); err != nil {
-			t.Fatal(err)
-		}
-	}
-	p.AddToxic(silenceToxic)
-	s := <-seen
+	databaseURL := pgtest.CreateShop(t, pgtest.TakeServer(t))
+	r := newTestReader(t, Database{URL: ops.Secret(databaseURL), AnswerTimeout: shortAnswerTimeout})
+	pgtest.WrapConnections(r.databases["orders"].conns.Reader.Driver,
+		func(conn net.Conn) net.Conn { return &markerConn{Conn: conn} })
+	readStatus(t, r)
+
+	injectPreludes(r, map[string]string{"tables": "SELECT " + ops.QuoteLiteral(silenceMarker)})
+	s := r.Status(t.Context(), "orders")
 	if s.Down == nil || s.Down.Message != "orders stopped answering." {
 		t.Fatalf("down = %+v, want that the server stopped answering", s.Down)
 	}
@@ -109,6 +101,30 @@ func TestStatusKeepsPartialResultsIfServerStopsAnswering(t *testing.T) {
 	}
 	if s.Size.Fault.Message != "not read in time" {
 		t.Errorf("fault of the last section = %s, want \"not read in time\"", s.Size.Fault.Message)
+	}
+}
+
+const silenceMarker = "silent from here"
+
+// markerConn passes on the bytes of the server until a value is silenceMarker, and then nothing more.
+type markerConn struct {
+	net.Conn
+	received []byte
+}
+
+func (m *markerConn) Read(b []byte) (int, error) {
+	// The length before the value tells it from the text of its statement, which a status may read too.
+	value := append([]byte{byte(len(silenceMarker))}, silenceMarker...)
+	for {
+		n, err := m.Conn.Read(b)
+		start := len(m.received)
+		m.received = append(m.received, b[:n]...)
+		if end := bytes.Index(m.received, value); end >= 0 {
+			n = max(0, end-start)
+		}
+		if n > 0 || err != nil {
+			return n, err
+		}
 	}
 }
 
