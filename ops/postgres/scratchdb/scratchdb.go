@@ -90,9 +90,9 @@ func FindNearestLocale(ctx context.Context, conn *pgx.Conn, wanted, encoding str
 // CreateEmpty creates a database without objects. options are further options of CREATE DATABASE. If the server lacks the locale,
 // CreateEmpty uses the nearest one and returns its name.
 func CreateEmpty(ctx context.Context, conn *pgx.Conn, name, options string, l Locale) (otherLocale string, err error) {
-	major := 0
-	if err := conn.QueryRow(ctx, "SELECT current_setting('server_version_num')::int / 10000").Scan(&major); err != nil {
-		return "", err
+	var major int
+	if _, err := fmt.Sscanf(conn.PgConn().ParameterStatus("server_version"), "%d", &major); err != nil {
+		return "", fmt.Errorf("the version of the server: %w", err)
 	}
 	createSQL := "CREATE DATABASE " + connect.QuoteIdent(name) + " TEMPLATE template0" + options
 	_, err = conn.Exec(ctx, createSQL+l.sql(major))

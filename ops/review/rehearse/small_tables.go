@@ -71,7 +71,11 @@ func (r *rehearsalRun) findOrRunOnSmallTables(ctx context.Context, cacheKey stri
 	if err != nil {
 		return err
 	}
-	if cached.HasRows && cached.rowVersions == tables.rowVersions && len(tables.omitted) == 0 {
+	rowVersions, err := r.readRowVersions(ctx, tables)
+	if err != nil {
+		return err
+	}
+	if cached.HasRows && cached.rowVersions == rowVersions && len(tables.omitted) == 0 {
 		r.trace = cached
 		return nil
 	}
@@ -114,12 +118,15 @@ func (r *rehearsalRun) findOrRunOnSmallTables(ctx context.Context, cacheKey stri
 			r.adoptResultOnRows(ctx, attempt, next)
 			r.trace.UntriedUpdates = attempt.trace.UntriedUpdates
 			if r.trace.HasRows {
-				r.trace.usedTables, r.trace.rowVersions = next.keys, tables.rowVersions
+				r.trace.usedTables, r.trace.rowVersions = next.keys, rowVersions
 				r.rehearser.cacheTrace(cacheKey, r.trace.clone())
 			}
 			return nil
 		}
 		tables = next
+		if rowVersions, err = r.readRowVersions(ctx, tables); err != nil {
+			return err
+		}
 	}
 	return &ops.Error{Message: "Triggers, functions or foreign keys lead to too many other tables."}
 }

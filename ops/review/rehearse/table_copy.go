@@ -45,11 +45,10 @@ type liveTable struct {
 
 // selectedTables says which tables get their rows in a scratch database.
 type selectedTables struct {
-	keys        []string // of the needed tables
-	copied      []liveTable
-	omitted     []liveTable // although they are needed
-	bytes       int64       // of the copied tables
-	rowVersions string      // changes with every write to a copied table
+	keys    []string // of the needed tables
+	copied  []liveTable
+	omitted []liveTable // although they are needed
+	bytes   int64       // of the copied tables
 }
 
 // selectSmallTables selects whole tables, because a sample can miss the one bad row.
@@ -74,12 +73,17 @@ func (r *rehearsalRun) selectSmallTables(ctx context.Context, keys []string) (*s
 			s.omitted = append(s.omitted, t)
 		}
 	}
+	return s, nil
+}
 
+// readRowVersions returns a text that changes with every write to a copied table.
+func (r *rehearsalRun) readRowVersions(ctx context.Context, s *selectedTables) (rowVersions string, err error) {
 	versions := ops.Map(s.listFilled(), func(t liveTable) string {
 		return "(SELECT (count(*), sum(hashtext(xmin::text || ctid::text)))::text FROM ONLY " + t.NameSQL + ")"
 	})
-	err := r.real.QueryRow(ctx, "SELECT /* dbbot */ ARRAY["+strings.Join(versions, ", ")+"]::text[]::text").Scan(&s.rowVersions)
-	return s, err
+	query := "SELECT /* dbbot */ ARRAY[" + strings.Join(versions, ", ") + "]::text[]::text"
+	err = r.real.QueryRow(ctx, query).Scan(&rowVersions)
+	return rowVersions, err
 }
 
 func (r *rehearsalRun) checkRoomForSmallTables(ctx context.Context) error {

@@ -75,11 +75,9 @@ const (
 
 // readUseCounters ends a failed transaction. The counters are exact only if no other session has used the database.
 func readUseCounters(ctx context.Context, conn *pgx.Conn) (byOID map[uint32]useCounters, _ error) {
-	if err := connect.ExecScript(ctx, conn, "ROLLBACK", "RESET statement_timeout"); err != nil {
-		return nil, err
-	}
-
 	var batch pgx.Batch
+	batch.Queue("ROLLBACK")
+	batch.Queue("RESET statement_timeout")
 	batch.Queue(connect.CatalogSettingsSQL)
 	batch.Queue(waitForStatisticsSQL)
 	batch.Queue(useCountersSQL).QueryRow(connect.ScanInto(&byOID))
