@@ -138,10 +138,10 @@ func (n *Network) carryConnection(awake context.Context, client net.Conn, awakeA
 	context.AfterFunc(ctx, func() { _ = server.Close() })
 
 	var awaitsAnswer atomic.Bool
-	countBytes := func(size int) { n.serverBytes.Add(int64(size)) }
-	countRequest := func(size int) {
-		n.clientBytes.Add(int64(size))
-		if !awaitsAnswer.Swap(true) {
+	countBytes := func(data []byte) { n.serverBytes.Add(int64(len(data))) }
+	countRequest := func(data []byte) {
+		n.clientBytes.Add(int64(len(data)))
+		if !isTLSAlert(data) && !awaitsAnswer.Swap(true) {
 			n.roundTrips.Add(1)
 		}
 	}
@@ -158,13 +158,20 @@ func (n *Network) carryConnection(awake context.Context, client net.Conn, awakeA
 	directions.Wait()
 }
 
+// isTLSAlert recognises the record that ends a session of TLS 1.3 by its length, which no message of PostgreSQL has.
+// It awaits no answer, but a busy client may write it after the alert of the server has arrived.
+func isTLSAlert(data []byte) bool {
+	const header = "\x17\x03\x03\x00\x13"
+	return bytes.HasPrefix(data, []byte(header))
+}
+
 type packet struct {
 	data      []byte
 	arrivesAt time.Time
 }
 
 // readPackets closes its channel when the connection ends.
-func (n *Network) readPackets(ctx context.Context, from net.Conn, afterRead func(size int)) <-chan packet {
+func (n *Network) readPackets(ctx context.Context, from net.Conn, afterRead func(data []byte)) <-chan packet {
 	packets := make(chan packet, maxPacketsInFlight)
 	go func() {
 		defer close(packets)
@@ -175,7 +182,7 @@ func (n *Network) readPackets(ctx context.Context, from net.Conn, afterRead func
 				return
 			}
 
-			afterRead(size)
+			afterRead(buffer[:size])
 			arrivesAt := time.Now().Add(time.Duration(n.roundTripTime.Load()) / 2)
 			select {
 			case packets <- packet{bytes.Clone(buffer[:size]), arrivesAt}:
