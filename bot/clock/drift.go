@@ -33,6 +33,8 @@ type driftCheck struct {
 	IncompleteCount int // checks in a row that could not compare everything
 	HasProblem      bool
 	HasCompared     bool // some check has compared everything
+
+	StartFailures startFailures `json:",omitzero"`
 }
 
 // migrationProgress changes when a migration begins and when it ends.
@@ -95,7 +97,7 @@ func (t *tick) checkDriftIfDue(ctx context.Context, target ops.Target) error {
 
 	switch progress := findMigrationProgress(status); {
 	case !last.IsStored, progress != check.Migrations:
-		check = driftCheck{Migrations: progress, HasProblem: check.HasProblem, HasCompared: check.HasCompared}
+		check.Migrations, check.SkippedTicks, check.IncompleteCount = progress, 0, 0
 	case !check.isDue():
 		check.SkippedTicks++
 		if err := driftChecks.Write(ctx, t.state, target.Database, check); err != nil {
@@ -111,7 +113,7 @@ func (t *tick) checkDriftIfDue(ctx context.Context, target ops.Target) error {
 
 	check, err = t.checkChangedCatalog(ctx, target, check, last.ReadAt)
 	if isWatched && !check.HasCompared {
-		err = nil // nobody has set up this check, and /db migrate status says what it lacks
+		err = t.announceLastingFailure(ctx, target, &check.StartFailures, err)
 	}
 	return errors.Join(err, driftChecks.Write(ctx, t.state, target.Database, check))
 }

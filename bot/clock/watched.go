@@ -4,7 +4,9 @@ import (
 	"context"
 	"time"
 
+	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/migrate/watched"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/problem"
@@ -48,4 +50,40 @@ func (t *tick) canCompareWatchedSchema(status postgres.Status) bool {
 	history, isRead := findWatchedHistory(status)
 	return isRead && len(history.Tables) > 0 && history.ExplainGap() == "" &&
 		t.isConditionWatched(status.Target.Database, problem.SchemaChanged)
+}
+
+// startFailuresUntilNotice counts the first check, its retries and one regular check.
+const startFailuresUntilNotice = maxDriftRetries + 2
+
+// startFailures are the errors of a drift check that has never worked.
+type startFailures struct {
+	Count       int // in a row
+	IsAnnounced bool
+}
+
+// announceLastingFailure posts one notice. It raises no alarm, because nobody has set up the drift check of a watched
+// database, and nothing has stopped working.
+func (t *tick) announceLastingFailure(
+	ctx context.Context, target ops.Target, failures *startFailures, checkErr error,
+) error {
+	if checkErr == nil {
+		failures.Count = 0
+		return nil
+	}
+
+	name := target.Database
+	failures.Count++
+	if failures.IsAnnounced || failures.Count < startFailuresUntilNotice {
+		return nil
+	}
+
+	t.Log.Warn("the drift check has never worked", "database", name, "error", ops.Redact(checkErr.Error()))
+	if t.ChannelOf(name) == "" {
+		return nil
+	}
+
+	view := migrations.BuildUncheckedDriftNotice(target, checkErr)
+	err := t.postOrUpdateNotice(ctx, t.state, target, "unchecked drift "+name, view, audit.DriftUnchecked)
+	failures.IsAnnounced = err == nil
+	return err
 }

@@ -3,6 +3,7 @@ package clock
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -46,6 +47,47 @@ func TestWatchedDriftWakesNoDatabaseAndFailsOnlyAfterItHasWorked(t *testing.T) {
 
 		if err := current.checkDriftIfDue(t.Context(), orders); !errors.Is(err, step.want) {
 			t.Errorf("%s: got %v, want %v", step.name, err, step.want)
+		}
+	}
+}
+
+func TestWatchedDriftThatHasNeverWorkedIsAnnouncedOnce(t *testing.T) {
+	refusal := &ops.Error{Message: "The login was refused.", Hint: "Correct migrate_url."}
+	const notice = "orders for changes outside migrations: unknown / The login was refused. Correct migrate_url."
+
+	for _, tt := range []struct {
+		name        string
+		results     []error // repeated
+		wantNotices int
+	}{
+		{"lasting error", []error{refusal}, 1},
+		{"several long outages", append(slices.Repeat([]error{refusal}, startFailuresUntilNotice), nil), 1},
+		{"read-only login", []error{nil}, 0},
+		{"read-only login with short outages", []error{refusal, refusal, nil}, 0},
+	} {
+		n := newSchedulerFixture(t)
+		n.WatchedDatabases = []ops.Target{orders}
+		n.Databases = []Database{{Name: "orders", Watches: func(problem.Kind) bool { return true }}}
+		checkCount := 0
+		n.TrackDrift = func(context.Context, ops.Target) (migrate.Drift, error) {
+			checkCount++
+			return migrate.Drift{UncomparedReason: "It needs migrate_url."}, tt.results[checkCount%len(tt.results)]
+		}
+
+		for i := range 100 {
+			rows := &watched.Rows{Count: i / 30} // some migrations
+			status := postgres.Status{ReportHeader: postgres.ReportHeader{Target: orders}}
+			status.MigrationHistory.Value = watched.History{Tables: []watched.Table{{Rows: rows}}}
+			current := &tick{Scheduler: n.Scheduler, state: n.fakeStateDB}
+			current.readings.statuses = []postgres.Status{status}
+
+			if err := current.checkDriftIfDue(t.Context(), orders); err != nil && !errors.Is(err, errSkipped) {
+				t.Fatalf("%s: got %v, want no error, which would raise an alarm", tt.name, err)
+			}
+		}
+
+		if len(n.messages) != tt.wantNotices || strings.Count(strings.Join(n.messages, ""), notice) != tt.wantNotices {
+			t.Errorf("%s: got %q, want %d notices", tt.name, n.messages, tt.wantNotices)
 		}
 	}
 }

@@ -69,6 +69,7 @@ const (
 	BuildsStaged         = "builds staged"     // dbbot turns off Vercel's automatic assignment of domains; Detail names the application
 	DeploymentReleased   = "released"          // dbbot promotes a build whose migrations have run; Detail names it
 	SlowerStatements     = "slower statements" // dbbot announced statements that are slower since a release
+	DriftUnchecked       = "drift unchecked"   // dbbot announced that it cannot begin to compare a schema
 	CopyExpired          = "copy expired"      // dbbot deletes a temporary copy of a database after its day; Detail names it
 	ChangePreviewed      = "previewed"         // an agent read the plan of a change without requesting it
 	RowsQueried          = "query"             // Detail has the statement without its constants, Outcome the number of rows
