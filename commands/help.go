@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/watched"
 )
 
 func helpCommand(t Tools, listInfos func() []command.CommandInfo) command.Command {
@@ -17,15 +18,17 @@ func helpCommand(t Tools, listInfos func() []command.CommandInfo) command.Comman
 	return command.QuestionCommand(command.Question[string]{
 		CommandInfo: command.HelpInfo,
 		Parse:       func(v command.Values) (string, []ops.Target, error) { return v.Word("command"), nil, nil },
-		Answer: func(_ context.Context, asker command.Asker, wanted string, _ []ops.Target) (answer.View, error) {
-			return t.helpView(asker, listInfos(), wanted), nil
+		Answer: func(ctx context.Context, asker command.Asker, wanted string, _ []ops.Target) (answer.View, error) {
+			return t.helpView(ctx, asker, listInfos(), wanted), nil
 		},
 	})
 }
 
 // helpView explains the wanted command. wanted may also be empty, "all", a topic, or the first word of several
 // commands.
-func (t Tools) helpView(asker command.Asker, commands []command.CommandInfo, wanted string) answer.View {
+func (t Tools) helpView(
+	ctx context.Context, asker command.Asker, commands []command.CommandInfo, wanted string,
+) answer.View {
 	switch wanted {
 	case "":
 		return t.helpStartView(asker)
@@ -33,7 +36,7 @@ func (t Tools) helpView(asker command.Asker, commands []command.CommandInfo, wan
 		return t.breakGlassHelpView(asker)
 	case command.EveryCommand:
 		view := commandListView(commands)
-		view.Short = t.mainCommandsShort(commands)
+		view.Short = t.mainCommandsShort(ctx, commands)
 		return view
 	}
 
@@ -66,9 +69,14 @@ func commandsInChapter(title string, commands []command.CommandInfo) []command.C
 }
 
 // mainCommandsShort has the names of the commands that work with this configuration, without their related commands.
-func (t Tools) mainCommandsShort(commands []command.CommandInfo) *answer.View {
+func (t Tools) mainCommandsShort(ctx context.Context, commands []command.CommandInfo) *answer.View {
 	short := answer.NewShort(ops.NoSeverity, "The commands that you can use here")
-	main := ops.Filter(commands, func(c command.CommandInfo) bool { return c.HelpParent == "" && t.isConfigured(c) })
+	main := ops.Filter(commands, func(c command.CommandInfo) bool {
+		if c.Path == command.MigrateStatusInfo.Path {
+			return t.isConfigured(c) || t.watchesMigrations(ctx)
+		}
+		return c.HelpParent == "" && t.isConfigured(c)
+	})
 
 	for _, title := range command.HelpChapters {
 		names := ops.Map(commandsInChapter(title, main), func(c command.CommandInfo) answer.Text {
@@ -82,6 +90,20 @@ func (t Tools) mainCommandsShort(commands []command.CommandInfo) *answer.View {
 	short.Notes = []answer.Text{answer.Textf("%v explains a command and names related ones. "+
 		"The details describe all %d commands, also those that are not configured.", answer.LiteralSpan("/db help status"), len(commands))}
 	return short
+}
+
+// watchesMigrations reports whether the background checks have found a tool's history. It wakes no watched database.
+func (t Tools) watchesMigrations(ctx context.Context) bool {
+	for _, target := range t.Targets {
+		record, err := watched.ReadRecord(ctx, t.Migrations.TaskRecords, target.Database)
+		if err != nil { // the help also works while the state database is down
+			return false
+		}
+		if len(record.Tables) > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 func commandListView(commands []command.CommandInfo) answer.View {

@@ -212,7 +212,7 @@ func (d DatabaseStatus) BuildReport() command.Report {
 	}
 
 	if d.Status.Down == nil && !d.Migrations.Configured {
-		summary := cmp.Or(d.localMigrations, "no folder is configured")
+		summary := cmp.Or(d.describeMigrationsWithoutFolder(), "no folder is configured")
 		r.AddFindings(ops.Finding{Topic: migrations.MigrationsTopic, Summary: summary})
 	}
 	if !d.backups.Configured {

@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/migrate/watched"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/checks"
 )
@@ -71,8 +72,8 @@ func (d DatabaseStatus) addFigures(r *command.Report) {
 	r.Short.AddParagraph(ops.NoSeverity, databases.DescribeStandbys(d.Status.Locks.Value)...)
 
 	upkeep := answer.JoinNonEmpty(" · ", migrationState, d.describeBackupInSentence())
-	if d.localMigrations != "" {
-		upkeep = "migrations: " + d.localMigrations + " · " + d.describeBackupInSentence()
+	if state := d.describeMigrationsWithoutFolder(); state != "" {
+		upkeep = "migrations: " + state + " · " + d.describeBackupInSentence()
 	} else if !d.Migrations.Configured && !d.backups.Configured {
 		upkeep = "no migrations or backups configured"
 	}
@@ -190,9 +191,9 @@ func (d DatabaseStatus) slowQueryFigure() answer.Text {
 
 // describeMigrations is for migrations without a problem.
 func (d DatabaseStatus) describeMigrations() string {
-	switch {
-	case d.localMigrations != "":
-		return d.localMigrations
+	switch state := d.describeMigrationsWithoutFolder(); {
+	case state != "":
+		return state
 	case !d.Migrations.Configured:
 		return "not configured"
 	case d.Migrations.Finding().Severity == ops.Unknown:
@@ -201,6 +202,20 @@ func (d DatabaseStatus) describeMigrations() string {
 		return "one is running"
 	}
 	return "up to date"
+}
+
+// describeMigrationsWithoutFolder returns "" if a folder is configured, or if dbbot has found no migrations.
+func (d DatabaseStatus) describeMigrationsWithoutFolder() string {
+	history, _ := d.Status.MigrationHistory.Value.(watched.History)
+	if d.localMigrations != "" || len(history.Tables) == 0 {
+		return d.localMigrations
+	}
+
+	tools := strings.Join(history.ListTools(), " and ")
+	if history.ExplainGap() != "" {
+		return "by " + tools + ", history not read"
+	}
+	return "by " + tools + ", only watched"
 }
 
 func (d DatabaseStatus) describeBackup() string {

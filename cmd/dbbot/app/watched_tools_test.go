@@ -131,6 +131,19 @@ func TestUnreadableWatchedHistoryIsNamedWithoutAnAlarm(t *testing.T) {
 	w.expectNoAlarm()
 	w.expectAnswer("migrate status shop", "may not read public.django_migrations")
 	w.expectAnswer("timeline shop", "may not read public.django_migrations")
+	w.expectAnswer("status shop", "by Django, history not read")
+}
+
+func TestStatusAndHelpKnowAWatchedTool(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	w := newWorld(t, problem.SchemaChanged, problemRow{prepare: asOwner(djangoHistorySQL)})
+	w.start()
+
+	w.expectAnswer("status shop", "by Django, only watched")
+	if text := w.expectAnswer("help all", "migrate status"); strings.Contains(text, "migrate up") {
+		t.Errorf("want no command that needs a folder in:\n%s", text)
+	}
 }
 
 func TestWatchedToolThatDbbotCanRunGetsAdviceAndAllowsApprovedStatements(t *testing.T) {
