@@ -70,7 +70,7 @@ func (p *preflightCheck) newCommand(application string) pgtools.Command {
 		URL:             p.url,
 		Endpoint:        p.serverLocation.Endpoint,
 		ApplicationName: application,
-		SessionOptions:  sessionOptions(p.serverLocation.major),
+		SessionOptions:  sessionOptions(p.serverLocation),
 		OmitSettings:    !connect.AcceptsStartupSettings(p.lockSession),
 	}
 }

@@ -39,8 +39,8 @@ func applicationName(id backup.ID) string {
 }
 
 // sessionOptions returns the settings of a session as options for PostgreSQL's client programs.
-func sessionOptions(major int) (options []string) {
-	for _, settings := range []map[string]string{sessionSettings, keepaliveSettings(major)} {
+func sessionOptions(server serverLocation) (options []string) {
+	for _, settings := range []map[string]string{sessionSettings, keepaliveSettings(server)} {
 		for name, value := range settings {
 			options = append(options, connect.FormatOption(name, value))
 		}
@@ -50,12 +50,15 @@ func sessionOptions(major int) (options []string) {
 
 // keepaliveSettings returns settings with which the server itself ends a session if dbbot's machine or the network
 // fails. dbbot gives up a stalled store long before tcp_user_timeout expires.
-func keepaliveSettings(major int) map[string]string {
+func keepaliveSettings(server serverLocation) map[string]string {
 	settings := map[string]string{
 		"tcp_keepalives_idle": "15", "tcp_keepalives_interval": "5", "tcp_keepalives_count": "3",
-		"tcp_user_timeout": strconv.FormatInt(2*defaultTimeouts.storeStall.Milliseconds(), 10), "client_connection_check_interval": "1000",
+		"tcp_user_timeout": strconv.FormatInt(2*defaultTimeouts.storeStall.Milliseconds(), 10),
 	}
-	if major >= 17 {
+	if !server.refusesConnectionCheck {
+		settings[connect.ConnectionCheckSetting] = "1000"
+	}
+	if server.major >= 17 {
 		settings["transaction_timeout"] = "0"
 	}
 	return settings
@@ -88,6 +91,8 @@ type serverLocation struct {
 	connect.Endpoint
 	searchPath string // the search path of URL, role and database, which migration tools use to find their tables
 	major      int
+
+	refusesConnectionCheck bool
 }
 
 func (o Options) connectOptions() connect.Options {
@@ -107,7 +112,7 @@ func openSession(ctx context.Context, o Options, application string, location se
 	if err != nil {
 		return nil, location, err
 	}
-	location.searchPath, location.major, err = checkAndConfigureSession(ctx, o, conn)
+	err = checkAndConfigureSession(ctx, o, conn, &location)
 	if err != nil {
 		connect.Close(conn)
 		return nil, location, options.ExplainError(err)
@@ -119,39 +124,41 @@ func openSession(ctx context.Context, o Options, application string, location se
 }
 
 // checkAndConfigureSession checks that dbbot can take backups from this server, and applies the settings that depend on the
-// server's version.
-func checkAndConfigureSession(ctx context.Context, o Options, conn *pgx.Conn) (originalSearchPath string, major int, err error) {
+// server's version. It adds what it has read to server.
+func checkAndConfigureSession(ctx context.Context, o Options, conn *pgx.Conn, server *serverLocation) error {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 
 	// The search path is not safe yet, so this query has only qualified names and no operator.
 	const serverSQL = `SELECT pg_catalog.current_setting('search_path'), pg_catalog.pg_is_in_recovery(),
-		pg_catalog.current_setting('server_version_num')::pg_catalog.int4`
+		pg_catalog.current_setting('server_version_num')::pg_catalog.int4, ` + connect.RefusesConnectionCheckSQL
 	var isReplica bool
 	var versionNumber int
-	err = conn.QueryRow(ctx, serverSQL).Scan(&originalSearchPath, &isReplica, &versionNumber)
-	major = versionNumber / 10000
+	row := conn.QueryRow(ctx, serverSQL)
+	err := row.Scan(&server.searchPath, &isReplica, &versionNumber, &server.refusesConnectionCheck)
+	server.major = versionNumber / 10000
 	switch {
 	case err != nil:
-		return "", 0, err
+		return err
 	case isReplica:
-		return "", 0, &ops.Error{
+		return &ops.Error{
 			Message: "backup_url of " + o.printableName() + " leads to a replica. A replica can cancel a long dump, " +
 				"and does not show the migrations that run on the primary.",
 			Hint: "Set backup_url to the primary. With several hosts, add target_session_attrs=read-write.",
 		}
-	case major < minServerVersion:
-		return "", 0, &ops.Error{
-			Message: fmt.Sprintf("%s has PostgreSQL %d, but dbbot takes backups only of version %d and later.", o.printableName(), major, minServerVersion),
-			Hint:    "Use its own pg_dump until the server is upgraded.",
+	case server.major < minServerVersion:
+		return &ops.Error{
+			Message: fmt.Sprintf("%s has PostgreSQL %d, but dbbot takes backups only of version %d and later.",
+				o.printableName(), server.major, minServerVersion),
+			Hint: "Use its own pg_dump until the server is upgraded.",
 		}
 	}
 
-	statements := []string{setSafePathSQL, connect.SessionSettingsSQL(keepaliveSettings(major))}
+	statements := []string{setSafePathSQL, connect.SessionSettingsSQL(keepaliveSettings(*server))}
 	if conn.PgConn().ParameterStatus("server_encoding") == sqlASCII { // read text without conversion, because its encoding is unknown
 		statements = append(statements, "SET client_encoding TO "+sqlASCII)
 	}
-	return originalSearchPath, major, connect.ExecScript(ctx, conn, statements...)
+	return connect.ExecScript(ctx, conn, statements...)
 }
 
 // setLockSessionName gives the lock session the application name of this backup after it has the lock. If a session has

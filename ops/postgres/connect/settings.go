@@ -12,6 +12,14 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
+// ConnectionCheckSetting makes a server end a statement whose client is gone.
+const ConnectionCheckSetting = "client_connection_check_interval"
+
+// RefusesConnectionCheckSQL is true for servers that accept only 0 for ConnectionCheckSetting: all on Windows, and
+// PostgreSQL 14 on macOS. It is safe with any search path.
+const RefusesConnectionCheckSQL = "pg_catalog.textregexeq(pg_catalog.version(), " +
+	"'Visual C|-windows|-mingw|^PostgreSQL 14.*-darwin')"
+
 // ApplySettings applies the settings of the URL and of o to a session. Pools need it, and callers that run RESET ALL or DISCARD ALL,
 // because behind some proxies these statements remove the settings. ApplySettings ignores settings that the server does not know.
 func (o Options) ApplySettings(ctx context.Context, conn *pgx.Conn) error {
@@ -44,8 +52,11 @@ func (o Options) applySettings(ctx context.Context, conn *pgx.Conn, settings map
 	var batch pgx.Batch
 	for _, name := range names {
 		isExtensionSetting := strings.Contains(name, ".")
-		batch.Queue(`SELECT pg_catalog.set_config($1, $2, $4) WHERE $3 OR pg_catalog.current_setting($1, true) IS NOT NULL`,
-			name, settings[name], isExtensionSetting, o.IsForReader)
+		sql := "SELECT pg_catalog.set_config($1, $2, $4) WHERE $3 OR pg_catalog.current_setting($1, true) IS NOT NULL"
+		if name == ConnectionCheckSetting {
+			sql += " AND NOT " + RefusesConnectionCheckSQL
+		}
+		batch.Queue(sql, name, settings[name], isExtensionSetting, o.IsForReader)
 	}
 	results := conn.SendBatch(ctx, &batch)
 	defer results.Close()
@@ -69,7 +80,11 @@ func setConfigSQL(settings map[string]string, isLocal string) string {
 	var rows []string
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		isExtensionSetting := strings.Contains(name, ".")
-		rows = append(rows, fmt.Sprintf("(%s, %s, %t)", ops.QuoteLiteral(name), ops.QuoteLiteral(settings[name]), isExtensionSetting))
+		value := ops.QuoteLiteral(settings[name])
+		if name == ConnectionCheckSetting {
+			value = "CASE WHEN " + RefusesConnectionCheckSQL + " THEN '0' ELSE " + value + " END"
+		}
+		rows = append(rows, fmt.Sprintf("(%s, %s, %t)", ops.QuoteLiteral(name), value, isExtensionSetting))
 	}
 	if rows == nil {
 		return ""
