@@ -9,7 +9,6 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/catalog"
-	"github.com/dbbot/dbbot/ops/postgres/explain"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
@@ -30,9 +29,23 @@ type scan struct {
 	isLimited      bool // it stops when a LIMIT has enough rows
 }
 
+// planNode has the fields of EXPLAIN that describe a scan.
+type planNode struct {
+	NodeType       string      `json:"Node Type"`
+	Relationship   string      `json:"Parent Relationship"`
+	SubplanName    string      `json:"Subplan Name"`
+	Schema         string      `json:"Schema"`
+	Table          string      `json:"Relation Name"`
+	Alias          string      `json:"Alias"`
+	Index          string      `json:"Index Name"`
+	IndexCondition string      `json:"Index Cond"`
+	Filter         string      `json:"Filter"`
+	Children       []*planNode `json:"Plans"`
+}
+
 // parseScans reads the result of EXPLAIN (VERBOSE, FORMAT JSON).
 func parseScans(text []byte) (scans []scan, err error) {
-	var plans []struct{ Plan *explain.PlanNode }
+	var plans []struct{ Plan *planNode }
 	if err := json.Unmarshal(text, &plans); err != nil {
 		if _, isUtility := errors.AsType[*json.UnmarshalTypeError](err); !isUtility { // a rule may add "Notify"
 			return nil, err
@@ -51,7 +64,7 @@ func parseScans(text []byte) (scans []scan, err error) {
 var blockingSteps = []string{"Sort", "Aggregate", "WindowAgg", "Hash", "SetOp"}
 
 // listScans gets in current what the steps above have shown. The step of a bitmap has an index, but no table.
-func listScans(step *explain.PlanNode, current scan) (scans []scan) {
+func listScans(step *planNode, current scan) (scans []scan) {
 	if step.SubplanName != "" || step.Relationship == "Inner" || slices.Contains(blockingSteps, step.NodeType) {
 		current.isLimited = false
 	}
@@ -61,12 +74,12 @@ func listScans(step *explain.PlanNode, current scan) (scans []scan) {
 	if step.Table != "" {
 		current.relation = schema.RelationKey(step.Schema, step.Table)
 		current.alias = step.Alias
-		current.filter = string(step.Filter)
+		current.filter = step.Filter
 	}
 
 	if step.Index != "" || step.NodeType == "Seq Scan" {
 		current.index = step.Index
-		current.indexCondition = string(step.IndexCondition)
+		current.indexCondition = step.IndexCondition
 		scans = append(scans, current)
 	}
 	for _, child := range step.Children {
