@@ -103,7 +103,13 @@ func createBusyShop(b *testing.B) string {
 
 // firstStatusStatements returns the statements of a first status, without those that begin and end its transaction.
 func (d *database) firstStatusStatements(conn *pgconn.PgConn) (all []string) {
-	nothingKnown := strings.NewReplacer("$1::boolean", "false", "$1::", "'{}'::", "$2::", "'{}'::", "$3::", "''::")
+	nothingKnown := strings.NewReplacer(
+		"$1::boolean", "false",
+		"$1::", "'{}'::",
+		"$2::", "'{}'::",
+		"$3::", "''::",
+		"$4::", "'{}'::",
+	)
 	server := d.conns.Reader.Server
 	server.Version = conn.ParameterStatus("server_version")
 	for _, s := range d.statusQueries {
