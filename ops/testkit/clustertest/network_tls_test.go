@@ -13,10 +13,10 @@ func TestClosingTLSIsNoRoundTrip(t *testing.T) {
 	certificates := []tls.Certificate{NewCertificate(t, time.Hour, "127.0.0.1")}
 	listener, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: certificates})
 	testkit.FailOnError(t, err)
-	defer listener.Close()
+	defer func() { _ = listener.Close() }()
 	go func() {
 		if conn, err := listener.Accept(); err == nil {
-			defer conn.Close()
+			defer func() { _ = conn.Close() }()
 			_, _ = io.Copy(conn, conn) // the client notices an error
 		}
 	}()
@@ -24,7 +24,7 @@ func TestClosingTLSIsNoRoundTrip(t *testing.T) {
 	network := NewNetwork(t, "postgres://"+listener.Addr().String(), 0)
 	client, err := tls.Dial("tcp", network.listener.Addr().String(), &tls.Config{InsecureSkipVerify: true})
 	testkit.FailOnError(t, err)
-	defer client.Close()
+	defer func() { _ = client.Close() }()
 	_, err = io.WriteString(client, "hello")
 	testkit.FailOnError(t, err)
 	_, err = io.ReadFull(client, make([]byte, len("hello")))
