@@ -86,17 +86,32 @@ func TestFailedSupabaseRestoreIsReportedAndNotRepeated(t *testing.T) {
 	}
 }
 
-// If a restore hangs, the message names Supabase's support, which alone can end it, and the reference that the support needs.
+// If a restore hangs, the message names Supabase's support, which alone can end it, and the reference that the support
+// needs.
 func TestHangingRestorePointsToSupabaseSupport(t *testing.T) {
 	t.Parallel()
-	s := newEmulator(true)
-	s.HangRestores()
-	p := newTestProject(t, s)
-	p.waitTimes.HangWarningDelay, p.waitTimes.FinishTimeout = 1, 60*time.Millisecond
-	var lastPhase string
-	err := p.RestoreInPlace(t.Context(), restorepoint.Point{At: time.Now().Add(-time.Minute)}, "x", func(phase string) { lastPhase = phase })
-	for _, message := range []string{lastPhase, ops.ErrorMessageWithHint(err, "")} {
-		if !strings.Contains(message, "https://supabase.com/dashboard/support/new, project reference "+s.Ref) {
+	const support = "https://supabase.com/dashboard/support/new, project reference "
+	point := restorepoint.Point{At: time.Now().Add(-time.Minute)}
+
+	for _, finishTimeout := range []time.Duration{time.Nanosecond, time.Minute} {
+		s := newEmulator(true)
+		s.HangRestores()
+		p := newTestProject(t, s)
+		p.waitTimes.HangWarningDelay, p.waitTimes.FinishTimeout = 1, finishTimeout
+
+		ctx, cancel := context.WithCancel(t.Context())
+		err := p.RestoreInPlace(ctx, point, "x", func(phase string) {
+			if strings.Contains(phase, support+s.Ref) {
+				cancel()
+			}
+		})
+		wasWarned := ctx.Err() != nil
+		cancel()
+
+		if finishTimeout == time.Minute && !wasWarned {
+			t.Error("no phase has the support address and the project reference")
+		}
+		if message := ops.ErrorMessageWithHint(err, ""); !strings.Contains(message, support+s.Ref) {
 			t.Errorf("message = %q, want the support address and the project reference", message)
 		}
 	}
