@@ -270,14 +270,18 @@ func (b *browserPage) waitForMessage(text string) (css string) {
 // pressInMessage waits for a message with the text and a button whose name begins with name, and presses that button.
 func (b *browserPage) pressInMessage(text, name string) {
 	b.Helper()
+	b.waitUntil(`(b => !!b && (b.click(), true))(` + findButtonJS(text, name) + `)`)
+}
+
+func findButtonJS(text, name string) string {
 	buttons := `[...(` + findMessageJS(text) + `?.querySelectorAll("[data-action-id]") ?? [])]`
-	button := buttons + `.find(b => b.innerText.startsWith(` + quoteJS(name) + `))`
-	b.waitUntil(`(b => !!b && (b.click(), true))(` + button + `)`)
+	return buttons + `.find(b => b.innerText.startsWith(` + quoteJS(name) + `))`
 }
 
 // expectButtonInSight checks that a button is on the screen while the end of its message is.
 func (b *browserPage) expectButtonInSight(text, name string) {
 	b.Helper()
+	b.waitUntil(`!!` + findButtonJS(text, name)) // a partial answer has no buttons
 	spare := evaluate[float64](b, `(message => {
 		const buttons = [...message.querySelectorAll("[data-action-id]")];
 		const button = buttons.find(b => b.innerText.startsWith(`+quoteJS(name)+`));
