@@ -48,6 +48,7 @@ var differenceReasons = map[string]string{
 	"only dbbot: rename":                                "squawk has a rule for tables only",
 	"only dbbot: rewritten-in-place":                    "squawk has the rule, switched off",
 	"only dbbot: truncate":                              "squawk speaks of CASCADE only",
+	"only squawk: adding-field-with-default":            "a stable default rewrites no row",
 	"only squawk: adding-foreign-key-constraint":        "the table is empty",
 	"only squawk: adding-not-nullable-field":            "the column is NOT NULL already, a CHECK proves it, or the table is empty",
 	"only squawk: adding-required-field":                "bigserial has a default; or the table is empty or new",
