@@ -54,9 +54,9 @@ func listOutages() (all []outage) {
 // connections for them.
 const maxParallelOutages = 12
 
+// It runs before the parallel tests, because its rows leave them too little processor time for their timeouts.
 func TestWorkHappensOnceDespiteOutageAndOnlyLongOutageIsReported(t *testing.T) {
 	testkit.SkipIfShort(t)
-	t.Parallel()
 	databases, stores := programtest.TakeDatabases(t), startGatedStores(t)
 
 	var rows errgroup.Group
