@@ -96,7 +96,9 @@ type Column struct {
 	BaseType   string   `json:"base_type"`   // of a domain, without its modifier; empty for other types
 	EnumValues []string `json:"enum_values"` // nil for other types
 	IsFilled   bool     `json:"is_filled"`   // a default or a trigger gives it a value
-	DefaultSQL string   `json:"default_sql"` // empty if it has none
+	DefaultSQL string   `json:"default_sql"` // its own, or that of its domain; may be empty
+
+	IsSetByTrigger bool `json:"is_set_by_trigger"` // the code of a trigger before INSERT assigns to it
 }
 
 // MaxLength returns the limit of a text in characters, or 0 if there is none.

@@ -48,9 +48,11 @@ SELECT format_type(t.oid, NULL) AS bare_type,
        (SELECT array_agg(enumlabel ORDER BY enumsortorder)
         FROM pg_enum
         WHERE t.typcategory IN ('E', 'A') AND enumtypid IN (t.oid, t.typelem)) AS enum_values,
-       (SELECT pg_get_expr(adbin, adrelid)
-        FROM pg_attrdef
-        WHERE parent.has_default AND adrelid = parent.table_oid AND adnum = parent.number) AS default_sql,
+       coalesce((SELECT pg_get_expr(adbin, adrelid)
+                 FROM pg_attrdef
+                 WHERE parent.has_default AND adrelid = parent.table_oid AND adnum = parent.number),
+                pg_get_expr(typdefaultbin, 0)) AS default_sql,
+       EXISTS (SELECT FROM filling_triggers) AS is_set_by_trigger,
        parent.has_default OR parent.is_identity OR typdefault IS NOT NULL
          OR parent.is_not_null AND EXISTS (SELECT FROM filling_triggers) AS is_filled
 FROM pg_type t

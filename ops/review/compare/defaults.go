@@ -8,6 +8,7 @@ import (
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/catalog"
 	"github.com/dbbot/dbbot/ops/review/lint"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
@@ -35,6 +36,9 @@ func (s *Snapshot) findChangedDefaults(after *Snapshot, pair tablePair) (finding
 			Why:     "They may then find other rows.",
 		}
 		switch {
+		case pair.after.mayFillByTrigger(c):
+			f.Message = fmt.Sprintf("A trigger may set %s, so dbbot does not know what new rows get.", column)
+			f.Why = "Live statements filter by it."
 		case oldValue == nullDefault && after.isFilteredBy(key, c.Name, " IS NULL"):
 			f.Level = lint.Warning
 			f.Message = fmt.Sprintf("New rows no longer have NULL in %s.", column)
@@ -49,7 +53,23 @@ func (s *Snapshot) findChangedDefaults(after *Snapshot, pair tablePair) (finding
 	return findings
 }
 
+// mayFillByTrigger is also true if a trigger gets the column's name as an argument.
+func (t table) mayFillByTrigger(c catalog.Column) bool {
+	getsName := func(trigger catalog.Trigger) bool {
+		events, arguments, _ := strings.Cut(trigger.Definition, " EXECUTE FUNCTION ")
+		firesBeforeInsert := trigger.IsEnabled && strings.Contains(events, " BEFORE INSERT ")
+		return firesBeforeInsert && strings.Contains(arguments, ops.QuoteLiteral(c.Name))
+	}
+	return c.IsSetByTrigger || slices.ContainsFunc(t.Triggers, getsName)
+}
+
 const nullDefault = "NULL"
+
+// keyFunctions return a new key on each call. They belong to PostgreSQL, uuid-ossp and pg_uuidv7.
+var keyFunctions = []string{
+	"nextval", "gen_random_uuid", "uuidv4", "uuidv7",
+	"uuid_generate_v1", "uuid_generate_v1mc", "uuid_generate_v4", "uuid_generate_v7",
+}
 
 // normalizeDefault returns the same text for defaults that give the same kind of value.
 func normalizeDefault(c catalog.Column) string {
@@ -61,7 +81,7 @@ func normalizeDefault(c catalog.Column) string {
 		return c.DefaultSQL
 	case sqltree.IsPresentTime(value):
 		return "the present time"
-	case c.IsIdentity, function == "nextval", strings.Contains(function, "uuid"):
+	case c.IsIdentity, slices.Contains(keyFunctions, function):
 		return "a new key"
 	}
 	return sqltree.ExpressionSQL(value)
