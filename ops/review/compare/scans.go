@@ -9,15 +9,19 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/catalog"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
 // preferIndexesSQL makes the planner choose the plan that visits the fewest rows, also for empty tables.
-const preferIndexesSQL = `SELECT pg_catalog.set_config(name, '0', true)
-FROM pg_catalog.unnest(ARRAY[
-  'enable_seqscan', 'enable_hashjoin', 'enable_mergejoin', 'seq_page_cost', 'random_page_cost'
-]) name`
+var preferIndexesSQL = connect.TransactionSettingsSQL(map[string]string{
+	"enable_seqscan":   "off",
+	"enable_hashjoin":  "off",
+	"enable_mergejoin": "off",
+	"seq_page_cost":    "0",
+	"random_page_cost": "0",
+})
 
 // scan is a step of a plan that reads a table.
 type scan struct {

@@ -23,14 +23,13 @@ func (l LostIndex) isReportedBy(f Finding) bool { return f.Table == l.Table && f
 // judgeLostIndex returns a note for a small table, which PostgreSQL reads quickly without an index.
 func (p *planCheck) judgeLostIndex(lost LostIndex) Finding {
 	f := Finding{Rule: usedIndexRule, Level: Warning, Table: lost.Table, IsFromRehearsal: true}
-	size := ""
 	if _, isKnown := p.schema.Tables[lost.Table]; isKnown {
 		table := p.schema.TableWithPartitions(lost.Table)
-		size = " (" + table.Size() + ")"
 		if isSmallWork(table, table.RowCount()) {
 			f.Level = Note
 		}
 	}
+	size := sizeInBrackets(p.schema.Facts, lost.Table)
 	f.Why = "PostgreSQL may then read all of " + schema.DisplayName(lost.Table) + size + "."
 
 	name := truncateName(lost.Name)
