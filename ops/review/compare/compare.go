@@ -98,7 +98,8 @@ func (s *Snapshot) CompareWithPresent(ctx context.Context, conn *pgx.Conn) (Repo
 	report.RowChanges, report.UntriedCode = after.probes.ListRowChanges(s.probes), after.probes.ListUntried(s.probes, changedTables)
 
 	hasStatements := slices.ContainsFunc(s.statements, func(o outcome) bool { return o.wasTried && o.err == nil })
-	for _, pair := range pairTables(s.tables, after.tables) {
+	pairs := pairTables(s.tables, after.tables)
+	for _, pair := range pairs {
 		report.LostKeys = append(report.LostKeys, pair.lookBehindView(after.tables).findLostKeys()...)
 		report.Findings = slices.Concat(report.Findings, pair.findShortSequences(), pair.compareView(after))
 		report.Findings = append(report.Findings, s.findKeptRules(after, pair)...)
@@ -122,7 +123,7 @@ func (s *Snapshot) CompareWithPresent(ctx context.Context, conn *pgx.Conn) (Repo
 		}
 	}
 
-	report.LostIndexes = s.findLostIndexes(after)
+	report.LostIndexes = s.findLostIndexes(after, pairs)
 	s.addCausesOfMissingNames(after)
 	for _, key := range report.LostKeys {
 		addKeyToUpsertErrors(key, s.application.Workload, after.statements)
@@ -133,7 +134,8 @@ func (s *Snapshot) CompareWithPresent(ctx context.Context, conn *pgx.Conn) (Repo
 	}
 	embeddings := findAmbiguousEmbeddings(s.tables, after.tables, s.application.Workload)
 	report.Findings = append(report.Findings, embeddings...)
-	report.Statements = compareStatements(s.application.Workload, s.statements, after.statements, changedTables)
+	affectedTables := slices.Concat(changedTables, listTablesWithDroppedIndexes(pairs))
+	report.Statements = compareStatements(s.application.Workload, s.statements, after.statements, affectedTables)
 	return report, nil
 }
 

@@ -10,9 +10,9 @@ import (
 )
 
 // findLostForeignKeyIndexes returns the indexes with which recorded deletes find the rows that refer to a deleted one.
-// Their plans do not show that search.
-func (s *Snapshot) findLostForeignKeyIndexes(after *Snapshot) (lost []lint.LostIndex) {
-	for _, pair := range pairTables(s.tables, after.tables) {
+// Their plans do not show that search. The snapshot is the one after the migration.
+func (s *Snapshot) findLostForeignKeyIndexes(pairs []tablePair) (lost []lint.LostIndex) {
+	for _, pair := range pairs {
 		for _, key := range pair.after.ListConstraints(catalog.ForeignKey) {
 			serves := func(index catalog.Index) bool { return servesForeignKey(index, key) }
 			index, hadIndex := ops.Find(pair.before.Indexes, serves)
@@ -20,7 +20,7 @@ func (s *Snapshot) findLostForeignKeyIndexes(after *Snapshot) (lost []lint.LostI
 				continue
 			}
 
-			if referenced := key.ReferencedTable; after.hasRecordedDeletes(referenced, map[string]bool{}) {
+			if referenced := key.ReferencedTable; s.hasRecordedDeletes(referenced, map[string]bool{}) {
 				table := string(pair.after.Key)
 				lost = append(lost, lint.LostIndex{Table: table, Name: index.Name, ReferencedTable: referenced})
 			}

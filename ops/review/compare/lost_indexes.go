@@ -48,7 +48,7 @@ func (s *Snapshot) sumExtents(scans []scan) (sum scanExtent) {
 
 // findLostIndexes compares the plans of the recorded statements. A plan must be worse as a whole, because a join of
 // all rows can begin with either table.
-func (s *Snapshot) findLostIndexes(after *Snapshot) (lost []lint.LostIndex) {
+func (s *Snapshot) findLostIndexes(after *Snapshot, pairs []tablePair) (lost []lint.LostIndex) {
 	var uses []lint.LostIndex
 	for i := range s.statements {
 		old, present := s.statements[i].scans, after.statements[i].scans
@@ -67,7 +67,7 @@ func (s *Snapshot) findLostIndexes(after *Snapshot) (lost []lint.LostIndex) {
 		lost = append(lost, group[0])
 	}
 
-	for _, ofKey := range s.findLostForeignKeyIndexes(after) {
+	for _, ofKey := range after.findLostForeignKeyIndexes(pairs) {
 		isSame := func(l lint.LostIndex) bool { return l.Table == ofKey.Table && l.Name == ofKey.Name }
 		if i := slices.IndexFunc(lost, isSame); i < 0 {
 			lost = append(lost, ofKey)
@@ -115,4 +115,18 @@ func (s *Snapshot) findUnprovenReplacement(lost catalog.Index, scans []scan) str
 		}
 	}
 	return ""
+}
+
+// listTablesWithDroppedIndexes returns names without their schemas.
+func listTablesWithDroppedIndexes(pairs []tablePair) (names []string) {
+	for _, pair := range pairs {
+		isDropped := func(old catalog.Index) bool {
+			isSame := func(i catalog.Index) bool { return i.OID == old.OID }
+			return !slices.ContainsFunc(pair.after.Indexes, isSame)
+		}
+		if slices.ContainsFunc(pair.before.Indexes, isDropped) {
+			names = append(names, pair.before.Name)
+		}
+	}
+	return names
 }

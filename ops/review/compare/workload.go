@@ -89,15 +89,29 @@ type Usage struct {
 // IsRepeated is false for a statement that ran only once. Those come from earlier migrations or from people.
 func (u Usage) IsRepeated() bool { return max(u.Calls, u.CallsOfAllRoles) > 1 }
 
+// extensionAndTablesSQL returns the schema of pg_stat_statements, and the first $2 of the names in $1. It replaces the
+// name of an index with that of its table, because statements name no index.
+const extensionAndTablesSQL = `
+SELECT /* dbbot */ extnamespace::regnamespace::text, ARRAY(
+  SELECT coalesce(t.relname::text, given.name)
+  FROM unnest($1::text[]) WITH ORDINALITY given (name, position)
+  LEFT JOIN pg_class c ON c.relname = given.name::name
+  LEFT JOIN pg_index i ON i.indexrelid = c.oid
+  LEFT JOIN pg_class t ON t.oid = coalesce(pg_partition_root(i.indrelid), i.indrelid)
+  GROUP BY 1
+  ORDER BY min(given.position), 1
+  LIMIT $2)
+FROM pg_extension
+WHERE extname = 'pg_stat_statements'`
+
 // ReadWorkload only reads, and is the one function of this package for the real database. The session's search path
-// must be pg_catalog. If there are too many statements, it prefers those that name one of the relations.
+// must be pg_catalog. If there are too many statements, it prefers those that use one of the relations.
 func ReadWorkload(
 	ctx context.Context, conn connect.RowQuerier, history ownership.HistoryTable, relations ...string,
 ) (workload Workload) {
-	const extensionSchemaSQL = `SELECT /* dbbot */ extnamespace::regnamespace::text FROM pg_extension WHERE extname = 'pg_stat_statements'`
-
 	var schema string
-	err := conn.QueryRow(ctx, extensionSchemaSQL).Scan(&schema)
+	var names []string
+	err := conn.QueryRow(ctx, extensionAndTablesSQL, relations, maxPreferredNames).Scan(&schema, &names)
 	if errors.Is(err, pgx.ErrNoRows) {
 		return Workload{UnreadReason: "The extension pg_stat_statements is not installed."}
 	}
@@ -105,10 +119,9 @@ func ReadWorkload(
 	if err == nil {
 		sql := strings.ReplaceAll(workloadSQL, "{{schema}}", schema)
 		historyPattern := ownership.HistoryStatementPattern(history)
-		relations = relations[:min(len(relations), maxPreferredNames)]
-		patterns := ops.Map(relations, newNamePattern)
+		patterns := ops.Map(names, newNamePattern)
 		err = conn.QueryRow(ctx, sql, maxStatements, maxStatementLength, historyPattern, patterns).Scan(&workload)
-		workload.PreferredNames = relations
+		workload.PreferredNames = names
 	}
 	if err != nil {
 		return Workload{UnreadReason: "pg_stat_statements could not be read."}

@@ -2,6 +2,7 @@ package compare
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -174,6 +175,72 @@ func TestNewLengthOfResultColumnRetypesStatement(t *testing.T) {
 		execSQL(t, session, "DEALLOCATE ALL; DROP TABLE items;"+schemaSQL+"PREPARE q AS "+query+";"+migration)
 		if err := session.PgConn().Exec(t.Context(), "EXECUTE q ('a')").Close(); (err != nil) != want {
 			t.Errorf("%s: PostgreSQL's error is %v, which contradicts the test", change, err)
+		}
+	}
+}
+
+func TestRareStatementsOnTableOfNamedIndexArePreferred(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	conn := clustertest.Connect(t, startServer(t))
+	execSQL(t, conn, `
+		CREATE EXTENSION pg_stat_statements;
+		CREATE SCHEMA billing;
+		CREATE TABLE parcels (code int);
+		CREATE INDEX by_code ON parcels (code);
+		CREATE TABLE billing."Invoice" (number int);
+		CREATE INDEX "ByNumber" ON billing."Invoice" (number);
+		CREATE TABLE events (day int) PARTITION BY LIST (day);
+		CREATE TABLE mondays PARTITION OF events FOR VALUES IN (1);
+		CREATE INDEX by_day ON mondays (day);
+		CREATE TABLE busy (a int, b int)`)
+
+	var frequent strings.Builder
+	for i := range maxStatements {
+		columns := strings.Repeat("a, ", i/30) + strings.Repeat("b, ", i%30)
+		frequent.WriteString("SELECT " + columns + "b FROM busy;")
+	}
+	execSQL(t, conn, strings.Repeat(frequent.String(), 2))
+
+	for _, tt := range []struct{ name, statement string }{
+		{"by_code", "SELECT code FROM parcels"},
+		{"ByNumber", `SELECT number FROM billing."Invoice"`},
+		{"by_day", "SELECT day FROM events"},
+		{"parcels", "DELETE FROM parcels"},
+	} {
+		execSQL(t, conn, tt.statement)
+		isListedFor := func(names ...string) bool {
+			listed := ReadWorkload(t.Context(), conn, ownership.GolangMigrateHistory, names...).Statements
+			return slices.ContainsFunc(listed, func(s RecordedStatement) bool { return s.Text == tt.statement })
+		}
+
+		if isListedFor("unknown") || !isListedFor("unknown", tt.name) {
+			t.Errorf("%+v: want the statement to be listed only for that name", tt)
+		}
+	}
+}
+
+func TestStatementWithoutPlanIsCountedIfItsTableLosesIndex(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	owner := connectAs(t, startServer(t), "app")
+
+	const (
+		schemaSQL = `
+			CREATE TABLE visits (at timestamp);
+			CREATE INDEX by_time ON visits (at);
+			CREATE TABLE others (id int);
+			CREATE INDEX by_id ON others (id)`
+		withoutPlan = "SELECT date_trunc($1, at) FROM visits WHERE at > $2 GROUP BY date_trunc($3, at)"
+	)
+	for migration, want := range map[string]int{
+		"DROP INDEX by_time":                   1,
+		"DROP INDEX by_id":                     0,
+		"ALTER INDEX by_time RENAME TO recent": 0,
+	} {
+		report := compareMigration(t, owner, newRepeatingApplication(migration, withoutPlan), schemaSQL, migration)
+		if got := report.Statements.Skipped; got != want {
+			t.Errorf("%s: %d statements count as not checked, want %d", migration, got, want)
 		}
 	}
 }

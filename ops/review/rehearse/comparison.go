@@ -56,6 +56,9 @@ func (r *rehearsalRun) hashApplication() string {
 	for _, function := range probe.ListChangedFunctions(listStatements(r.steps)) {
 		names = append(names, schema.RelationName{Name: function})
 	}
+	for _, table := range r.workload.PreferredNames { // these include the tables of indexes
+		names = append(names, schema.RelationName{Name: table})
+	}
 
 	var ids []int64
 	for _, statement := range r.workload.Statements {

@@ -115,3 +115,21 @@ func TestRehearsalOnRowsGivesNoResultThatDependsOnUncopiedTables(t *testing.T) {
 		}
 	}
 }
+
+func TestStoredTraceHidesNoLaterStatementThatLosesIndex(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	options, webURL := startTeamServer(t)
+	rehearser := newTestRehearser(t)
+	clustertest.Exec(t, options.URL.Reveal(),
+		"CREATE TABLE parcels (code int)", "CREATE INDEX by_code ON parcels (code)")
+
+	const lookupSQL = "SELECT code FROM parcels WHERE code = 4"
+	for want := range 2 {
+		got := rehearseSteps(t, rehearser, options, parseSteps("DROP INDEX by_code"))
+		if got.Comparison == nil || len(got.Comparison.LostIndexes) != want {
+			t.Errorf("got %+v, want %d lost indexes", got.Comparison, want)
+		}
+		clustertest.Exec(t, webURL, lookupSQL, lookupSQL)
+	}
+}
