@@ -38,6 +38,7 @@ WITH filling_triggers AS (
   JOIN pg_proc p ON p.oid = tgfoid
   CROSS JOIN concat('new\."?', regexp_replace(parent.name, '(\W)', '\\\1', 'g'), '\M"?') field
   WHERE tgrelid = parent.table_oid AND tgtype & 7 = 7 AND tgenabled IN ('O', 'A')
+    AND strpos(lower(prosrc), lower(parent.name::text)) > 0 -- much quicker than compiling the pattern
     AND prosrc ~* concat_ws('|',
       field || '\s*:=',
       '(;|\m(begin|then|else))\s*' || field || '\s*=',
