@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"encoding/json"
 	"slices"
 	"strings"
 	"testing"
@@ -32,7 +33,11 @@ func TestEveryQueryFileRunsWithoutError(t *testing.T) {
 			if strings.Contains(string(sql), "$1") || slices.Contains(privilegedQueries, name) {
 				continue
 			}
-			if header, answer := r.QueryJSON(t.Context(), "orders", name); header.Down != nil || answer.Fault != nil {
+
+			// PostgreSQL 14 waits for its statistics collector, which can take seconds on a busy machine.
+			var answer Reading[json.RawMessage]
+			query := QueryInto(name, &answer).WithTimeout(pgtest.AnswerTimeout)
+			if header := r.RunQueries(t.Context(), "orders", query); header.Down != nil || answer.Fault != nil {
 				t.Errorf("%s: down = %v, fault = %v, want neither", name, header.Down, answer.Fault)
 			}
 		}
