@@ -34,6 +34,7 @@ var secretNames = []struct {
 	{"pass pin salt otp totp jwt (access|refresh|auth|session)?tokens? key_hash$", AsColumnWord},
 	{"(api|access|private|signing|encryption|license|ssh|auth|webhook|master|hashed|service_role)_keys?", AsColumnWord},
 	{"(recovery|backup|reset|verification|auth)_codes?", AsColumnWord},
+	{"(login|sign_?in|magic|one_time|two_factor|2fa|mfa)_codes? (session|reset|verification)_key", AsColumnWord},
 }
 
 // ListSecretNames returns the names for one use, in lower case.

@@ -21,6 +21,7 @@ import (
 	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/query"
+	"github.com/dbbot/dbbot/ops/secrets"
 )
 
 // fakeService has a login only for orders. It is the audit log, too.
@@ -125,7 +126,9 @@ func TestStatementIsTheRestOfTheLineWhateverEnclosesIt(t *testing.T) {
 
 func TestRowsArePrivateExactAndRecordedWithoutConstants(t *testing.T) {
 	users := query.Table{IsOfApplication: true, HasRowSecurity: true, CanUseSchema: true, Columns: []query.TableColumn{
-		{Name: "id", IsReadable: true}, {Name: "email", IsHidden: true}, {Name: "nickname"},
+		{Column: secrets.Column{Name: "id"}, IsReadable: true},
+		{Column: secrets.Column{Name: "email"}, IsHidden: true},
+		{Column: secrets.Column{Name: "nickname"}},
 	}}
 	users.Schema, users.Name = "public", "users"
 	service := &fakeService{result: query.Result{

@@ -60,14 +60,14 @@ func (s *Service) GrantNewColumns(ctx context.Context, database string, old Colu
 }
 
 // collectHiddenNames returns the names of hidden columns in lower case. It includes those of the configuration, because a
-// migration may have dropped the column that it has copied.
+// migration may have dropped the column that it has copied. It omits a name such as id, which would close every table.
 func (d Database) collectHiddenNames(tables []Table) map[string]bool {
 	names := map[string]bool{}
 	for _, pattern := range d.Hide {
 		names[strings.ToLower(pattern.Column)] = true
 	}
 	for _, table := range tables {
-		for _, name := range table.HiddenColumns() {
+		for _, name := range table.selectColumns(func(c TableColumn) bool { return c.IsHidden && !c.hasOrdinaryName }) {
 			names[strings.ToLower(name)] = true
 		}
 	}

@@ -19,6 +19,7 @@ type RoleRights struct {
 	CanWrite       bool     // to a table
 	MaxConnections int      // -1 for no limit
 	ExposedColumns []string // hidden, but readable; as table.column
+	HiddenGrants   []string // those of ExposedColumns that were granted to the role itself
 	VisibleCount   int
 	UnusedPatterns []Pattern // they match no column, so they may have a typo
 	ClosedTables   []string  // granted, but queries are refused because of row security; quoted for SQL
@@ -83,6 +84,8 @@ func readClosedTables(ctx context.Context, conn *pgx.Conn, tables []Table) ([]st
 func (r *RoleRights) addTable(table Table) {
 	if table.CanUseSchema {
 		r.ExposedColumns = append(r.ExposedColumns, table.Qualify(table.exposedColumns())...)
+		granted := table.selectColumns(func(c TableColumn) bool { return c.IsHidden && c.HasGrant && !table.IsView })
+		r.HiddenGrants = append(r.HiddenGrants, table.Qualify(granted)...)
 	}
 	if table.CanUseSchema && table.IsOfApplication {
 		r.VisibleCount += len(table.visibleColumns())

@@ -28,15 +28,26 @@ type Table struct {
 	HasTableGrant   bool           `json:"has_table_grant"` // to the role itself
 	Ancestors       []relationName `json:"ancestors"`       // of a partition
 	Columns         []TableColumn  `json:"columns"`
+	References      []reference    `json:"references"` // only of columns with text
+}
+
+// reference is one column of a foreign key. It has the same values as its target.
+type reference struct {
+	relationName                   // of the target
+	Column        string           `json:"column"`
+	TargetColumn  string           `json:"target_column"`
+	TargetColumns []secrets.Column `json:"target_columns"`
 }
 
 type TableColumn struct {
-	Name          string `json:"name"`
-	Number        int    `json:"number"`
-	CanHoldSecret bool   `json:"can_hold_secret"` // it is no number, time, boolean or enum
-	IsReadable    bool   `json:"is_readable"`     // by any grant
-	HasGrant      bool   `json:"has_grant"`       // on the column, to the role itself
-	IsHidden      bool   `json:"-"`               // see markHiddenColumns
+	secrets.Column
+	Number     int  `json:"number"`
+	IsReadable bool `json:"is_readable"` // by any grant
+	HasGrant   bool `json:"has_grant"`   // on the column, to the role itself
+	IsHidden   bool `json:"-"`           // see markHiddenColumns
+
+	// hasOrdinaryName means that the column is hidden only because of its table, like the id of a session.
+	hasOrdinaryName bool
 
 	Sources        []string `json:"sources"` // the columns from which a generated column is computed
 	IsSearchColumn bool     `json:"is_search_column"`
@@ -120,24 +131,4 @@ func (d Database) readTables(ctx context.Context, conn *pgx.Conn, withSQL string
 		d.markHiddenColumns(table)
 	}
 	return tables, nil
-}
-
-// markHiddenColumns hides what the configuration names, what looks secret, and what is computed from those. A search column that a
-// trigger or the application fills may be computed from any text, so dbbot guesses that it is.
-func (d Database) markHiddenColumns(table Table) {
-	isListed := func(patterns []Pattern, c TableColumn) bool {
-		return slices.ContainsFunc(patterns, func(p Pattern) bool { return table.matchesPattern(p, c.Name) })
-	}
-	hasHiddenText := slices.ContainsFunc(table.Columns, func(c TableColumn) bool { return c.CanHoldSecret && isListed(d.Hide, c) })
-
-	for i, c := range table.Columns {
-		isGuessed := c.CanHoldSecret && secrets.IsNameOfSecretColumn(table.Name, c.Name) || c.IsSearchColumn && c.Sources == nil && hasHiddenText
-		table.Columns[i].IsHidden = isListed(d.Hide, c) || isGuessed && !isListed(d.Show, c)
-	}
-
-	hidden := table.HiddenColumns() // no generated column can use another one
-	for i, c := range table.Columns {
-		usesHidden := slices.ContainsFunc(c.Sources, func(name string) bool { return slices.Contains(hidden, name) })
-		table.Columns[i].IsHidden = c.IsHidden || usesHidden
-	}
 }

@@ -2,6 +2,7 @@ package check
 
 import (
 	"context"
+	"slices"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/ops"
@@ -51,16 +52,28 @@ func reportQueryRoleRights(report checkReport, rights query.RoleRights, database
 		})
 	}
 
+	if granted := rights.HiddenGrants; len(granted) > 0 {
+		const maxNames = 50
+		names := ops.JoinNames(granted[:min(len(granted), maxNames)], len(granted))
+		report.addWarning("the role "+role+" still has grants on hidden columns: "+names,
+			"Queries already refuse them. To revoke the grants, type /db columns grant "+database+" in Slack. "+
+				"If a column is harmless, list it in show.")
+	}
+
+	otherExposed := ops.Filter(rights.ExposedColumns, func(column string) bool {
+		return !slices.Contains(rights.HiddenGrants, column)
+	})
 	const useOwnRole = "Use a role that only reads granted columns. The manual's page on queries has the SQL."
 	switch {
 	case rights.CanWrite:
 		report.addWarning("the role "+role+" can write, so only dbbot's own guards prevent that", useOwnRole)
 	case rights.IsPrivileged:
 		report.addWarning("the role "+role+" has more rights than queries need", useOwnRole)
-	case len(rights.ExposedColumns) > 0:
-		exposed := ops.JoinNames(rights.ExposedColumns[:min(len(rights.ExposedColumns), 3)], len(rights.ExposedColumns))
+	case len(otherExposed) > 0:
+		exposed := ops.JoinNames(otherExposed[:min(len(otherExposed), 3)], len(otherExposed))
 		report.addWarning("the role "+role+" can read hidden columns: "+exposed,
 			requestGrants+" Revoke grants on views, and grants to PUBLIC, yourself.")
+	case len(rights.HiddenGrants) > 0: // reported above
 	case rights.VisibleCount == 0:
 		report.addNote("the role "+role+" can read no column yet", requestGrants)
 	default:

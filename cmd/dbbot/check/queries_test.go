@@ -45,3 +45,28 @@ func TestCheckWarnsIfQueriesLackTheAuditLog(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckNamesEachGrantOnHiddenColumn(t *testing.T) {
+	t.Parallel()
+	database := clustertest.NewDatabase(t)
+	role, address := clustertest.NewRole(t, database, "query", "CREATEDB")
+	clustertest.Exec(t, database,
+		"CREATE TABLE verification (id text, identifier text, value text, expires_at timestamp)",
+		"CREATE TABLE django_session (session_key text, session_data text, expire_date timestamp)",
+		"GRANT SELECT (id, identifier, value) ON verification TO "+role,
+		"GRANT SELECT (session_key, session_data) ON django_session TO "+role)
+	d := config.Database{Name: "orders", Environment: "production", QueryURL: ops.Secret(address)}
+	ic := installationChecker{config.Config{Databases: []config.Database{d}}}
+
+	check := func(ctx context.Context, report checkReport) { ic.checkQueryRole(ctx, report, d) }
+	got := formatFindings(collectFindings(t, check))
+
+	for _, want := range []string{
+		"django_session.session_key", "django_session.session_data", "verification.identifier", "verification.value",
+		"/db columns grant orders", "has more rights than queries need",
+	} {
+		if !strings.Contains(got, want) {
+			t.Errorf("got %s, want %q", got, want)
+		}
+	}
+}

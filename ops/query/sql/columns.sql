@@ -10,10 +10,31 @@ SELECT coalesce(json_agg(json_build_object(
   'ancestors', (
     SELECT json_agg(json_build_object('schema', pn.nspname, 'name', p.relname))
     FROM pg_partition_ancestors(c.oid) a JOIN pg_class p ON p.oid = a.relid JOIN pg_namespace pn ON pn.oid = p.relnamespace),
+  'references', (
+    SELECT json_agg(json_build_object(
+      'column', own.attname,
+      'schema', tn.nspname,
+      'name', target.relname,
+      'target_column', other.attname,
+      'target_columns', (
+        SELECT json_agg(json_build_object('name', a.attname, 'is_text', t.typcategory IN ('S', 'U', 'A')))
+        FROM pg_attribute a
+        JOIN pg_type t ON t.oid = a.atttypid
+        WHERE a.attrelid = target.oid AND a.attnum > 0 AND NOT a.attisdropped)))
+    FROM pg_constraint k
+    CROSS JOIN unnest(k.conkey, k.confkey) AS pair (own_number, other_number)
+    JOIN pg_attribute own ON own.attrelid = k.conrelid AND own.attnum = pair.own_number
+    JOIN pg_type own_type ON own_type.oid = own.atttypid
+    JOIN pg_attribute other ON other.attrelid = k.confrelid AND other.attnum = pair.other_number
+    JOIN pg_class target ON target.oid = k.confrelid
+    JOIN pg_namespace tn ON tn.oid = target.relnamespace
+    WHERE k.conrelid = c.oid AND k.contype = 'f' AND NOT target.relispartition
+      AND own_type.typcategory IN ('S', 'U', 'A')),
   'columns', (
     SELECT json_agg(json_build_object(
       'name', a.attname, 'number', a.attnum,
-      'can_hold_secret', t.typcategory IN ('S', 'U', 'A'),
+      'is_text', t.typcategory IN ('S', 'U', 'A'),
+      'is_number', t.typcategory = 'N',
       'is_search_column', t.oid = 'tsvector'::regtype,
       'sources', CASE WHEN a.attgenerated <> '' THEN (
         SELECT json_agg(source.attname) FROM pg_attrdef d CROSS JOIN regexp_matches(d.adbin::text, ':varattno (\d+)', 'g') used

@@ -110,9 +110,12 @@ var (
 // listPrivateColumns judges by names, because PostgreSQL does not know what a column means.
 func listPrivateColumns(key string, columns []column) (names []string) {
 	_, table := schema.SplitKey(key)
+	secretNames := secrets.ListSecretColumns(table, ops.Map(columns, func(c column) secrets.Column {
+		return secrets.Column{Name: c.name, IsText: textType.MatchString(c.typeName)}
+	}))
 	for _, c := range columns {
 		isContact := contactColumn.MatchString(c.name) && peopleTable.MatchString(table)
-		isSecret := secrets.IsNameOfSecretColumn(table, c.name) && !ordinaryColumn.MatchString(c.name)
+		isSecret := slices.Contains(secretNames, c.name) && !ordinaryColumn.MatchString(c.name)
 		if textType.MatchString(c.typeName) && (isContact || isSecret) {
 			names = append(names, c.name)
 		}
