@@ -28,7 +28,7 @@ services:
       - {key: DBBOT_VERCEL, sync: false}          # acme/web
       - {key: VERCEL_TOKEN, sync: false}
       - {key: NEON_API_KEY, sync: false}
-      - {key: DBBOT_QUERY, sync: false}           # who can read rows: leads or everyone
+      - {key: DBBOT_QUERY, sync: false}           # who can read rows: leads, everyone, or names in Slack
       - {key: DBBOT_HIDE, sync: false}            # more columns to hide: users.email
       - {key: DBBOT_NAME, sync: false}            # what people type. Default: the database's own name
       - {key: DBBOT_OPERATOR, sync: false}        # whom people ask for help. Default: the first lead

@@ -153,8 +153,14 @@ func (s *setupRun) addSettingsAndCreateRoles(ctx context.Context, d databaseSetu
 	if err != nil {
 		return err
 	}
+	isNew := s.cfg.Database(d.Name).Name == ""
 	if err := s.writeConfig(s.formatConfigWith(d, plan), plan.secrets); err != nil {
 		return err
+	}
+	if isNew {
+		if err := s.copyHiddenColumnsTo(d.Database); err != nil {
+			return err
+		}
 	}
 
 	d.Database = s.cfg.Database(d.Name)

@@ -34,7 +34,7 @@ type Command struct {
 	Comments      bool   `help:"Comments on pull requests that change migrations."`
 	Statuses      bool   `help:"Writes a status on commits, for which deployments can wait."`
 	Vercel        string `placeholder:"PAGE"`
-	Query         string `placeholder:"GROUPS" help:"Turns on /db query for these groups, such as leads or everyone."`
+	Query         string `placeholder:"NAMES" help:"Turns on /db query for these groups or people, such as leads,ben."`
 	Hide          string `placeholder:"COLUMNS" help:"With --query: more columns to hide, such as users.email,*.phone."`
 	Export        bool   `help:"Lets those who can query get rows as a CSV file, which Slack keeps."`
 	VercelAPI     string `name:"vercel-api" placeholder:"URL" help:"Replaces the address of Vercel's API."`

@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
@@ -20,8 +18,8 @@ import (
 
 // queryChoices apply to all databases for which somebody turns queries on.
 type queryChoices struct {
-	groups        []string // only where the policy allows nobody yet
-	hiddenColumns []string // only where the configuration hides none yet
+	readers       readers // only where the policy allows nobody yet
+	hiddenColumns []string
 }
 
 func lacksQueries(d config.Database) bool { return d.QueryURL == "" }
@@ -38,7 +36,7 @@ func (s *setupRun) addQueries(ctx context.Context) error {
 	}
 
 	databases := s.chooseDatabases(s.filterDatabases(lacksQueries))
-	choices, err := s.askForQueryChoices(databases)
+	choices, err := s.askForQueryChoices(ctx, databases)
 	if err != nil {
 		return err
 	}
@@ -58,13 +56,15 @@ func (s *setupRun) addQueries(ctx context.Context) error {
 	return s.allowExports(databases)
 }
 
-func (s *setupRun) askForQueryChoices(databases []databaseSetup) (choices queryChoices, err error) {
+func (s *setupRun) askForQueryChoices(
+	ctx context.Context, databases []databaseSetup,
+) (choices queryChoices, err error) {
 	if slices.ContainsFunc(databases, func(d databaseSetup) bool { return len(s.listQueryGroups(d.Database)) == 0 }) {
-		if choices.groups, err = s.chooseQueryGroups(); err != nil {
+		if choices.readers, err = s.chooseReaders(ctx); err != nil {
 			return choices, err
 		}
 	}
-	if slices.ContainsFunc(databases, func(d databaseSetup) bool { return len(d.Hide) == 0 }) {
+	if s.Hide != "" || slices.ContainsFunc(databases, func(d databaseSetup) bool { return len(d.Hide) == 0 }) {
 		choices.hiddenColumns = s.chooseHiddenColumns()
 	}
 	return choices, nil
@@ -107,16 +107,15 @@ func (s *setupRun) turnOnQueries(ctx context.Context, d databaseSetup, choices q
 	text := s.configText
 	if allowed := s.listQueryGroups(d.Database); len(allowed) > 0 {
 		fmt.Fprintln(s.process.Stderr, "The policy allows queries for "+ops.JoinNames(allowed, len(allowed))+".")
-	} else if text, err = s.allowGroups(d.Database, policy.QueryRows, choices.groups); err != nil {
+	} else if text, err = s.allowReaders(d.Database, choices.readers); err != nil {
 		return err
 	}
 
 	variable := s.secretVariableName(d.Database, "QUERY_URL")
-	settings := "query_url: ${" + variable + "}\n"
-	if len(d.Hide) == 0 && len(choices.hiddenColumns) > 0 {
-		settings += "hide: [" + strings.Join(ops.Map(choices.hiddenColumns, strconv.Quote), ", ") + "]\n"
+	text = insertDatabaseSettings(text, d.Database, "query_url: ${"+variable+"}\n")
+	if text, err = s.hideColumns(text, d.Name, choices.hiddenColumns); err != nil {
+		return err
 	}
-	text = insertDatabaseSettings(text, d.Database, settings)
 
 	roles, err := s.chooseRoles(ctx, d)
 	if err != nil {
@@ -150,31 +149,12 @@ func newManualQuerySetupError(cause error) error {
 	}
 }
 
-func (s *setupRun) chooseQueryGroups() ([]string, error) {
-	groups := s.listGroups()
-	chosen, problem := parseChosenNames(groups, s.Query)
-	if problem != "" {
-		return nil, terminal.NewUsageError(problem+" in --query.", "Name "+policy.JoinWithOr(groups)+".")
-	}
-	if s.Query == "" {
-		chosen = s.prompt.chooseFromList("Who can read rows? They pass through Slack. (Enter: nobody)", groups)
-	}
-	if len(chosen) == 0 {
-		return nil, &ops.Error{Message: "/db query stays off."}
-	}
-	return ops.Map(chosen, func(i int) string { return groups[i] }), nil
-}
-
-func (s *setupRun) listGroups() []string {
-	return append(slices.Sorted(maps.Keys(s.cfg.Groups)), policy.Everyone)
-}
-
 func (s *setupRun) chooseHiddenColumns() []string {
 	if s.Hide != "" { // Run has checked the flag
 		return splitList(s.Hide)
 	}
 
-	const question = "Columns named like a password, token or key stay hidden.\n" +
+	const question = "Passwords, tokens, keys and sign-in codes stay hidden, if their names show that.\n" +
 		"Which others, such as users.email, *.phone? (Enter: none)"
 	return splitList(s.prompt.onlyAtTerminal().askUntilValid(question, func(answer string) string {
 		if _, areValid := parseColumns(answer); !areValid {

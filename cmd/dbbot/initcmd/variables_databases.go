@@ -293,10 +293,7 @@ func (vd variableDatabase) applyQueries(ctx context.Context) {
 		variable: hideVariable, scope: scope, kind: plainList, path: vd.databasePath(d) + ".hide", current: d.Hide, wanted: hidden,
 	})
 
-	groups := splitNames(vd.read(queryVariable))
-	if chosen, problem := parseChosenNames(vd.listGroups(), vd.read(queryVariable)); problem == "" {
-		groups = ops.Map(chosen, func(i int) string { return vd.listGroups()[i] })
-	}
+	groups := vd.applyNamedReaders(ctx)
 	_, areColumnsValid := parseColumns(vd.read(hideVariable))
 	if !areColumnsValid && len(groups) > 0 {
 		groups = nil

@@ -66,7 +66,7 @@ func (v *variablesRun) applyPeopleAndChannel(ctx context.Context) {
 		return found[0].ID.User, nil
 	}
 
-	leads := v.findIDs(leadsVariable, findPerson)
+	leads := v.findIDs(leadsVariable, splitNames(v.read(leadsVariable)), findPerson)
 	if len(leads) == 0 {
 		v.reportThatFileHolds(leadsVariable)
 	} else {
@@ -75,7 +75,7 @@ func (v *variablesRun) applyPeopleAndChannel(ctx context.Context) {
 		})
 	}
 
-	operators := v.findIDs(operatorVariable, findPerson)
+	operators := v.findIDs(operatorVariable, splitNames(v.read(operatorVariable)), findPerson)
 	if v.read(operatorVariable) == "" {
 		operators = leads
 	}
@@ -86,7 +86,7 @@ func (v *variablesRun) applyPeopleAndChannel(ctx context.Context) {
 		v.applySetting(variableSetting{variable: operatorVariable, path: "operator", current: listValue(v.cfg.Operator), wanted: operators[:1]})
 	}
 
-	channels := v.findIDs(channelVariable, func(name string) (string, error) {
+	channels := v.findIDs(channelVariable, splitNames(v.read(channelVariable)), func(name string) (string, error) {
 		channel, err := v.chooseChannel(ctx, name)
 		return channel.id, err
 	})
@@ -99,11 +99,11 @@ func listFirst(items []string) []string { return items[:min(1, len(items))] }
 
 // findIDs asks Slack only for new names. It reports and omits a name that it cannot find, so that a mistake in one name does not
 // keep a removed person in the list.
-func (v *variablesRun) findIDs(variable string, find func(name string) (string, error)) (ids []string) {
+func (v *variablesRun) findIDs(variable string, names []string, find func(name string) (string, error)) (ids []string) {
 	known := maps.Clone(v.record.IDs)
 	maps.DeleteFunc(v.record.IDs, func(key, _ string) bool { return strings.HasPrefix(key, variable+" ") })
 
-	for _, name := range splitNames(v.read(variable)) {
+	for _, name := range names {
 		key := variable + " " + name
 		id := known[key]
 		if id == "" {
