@@ -37,36 +37,10 @@ func newFinding(step int, message string) lint.Finding {
 	return lint.Finding{Step: step, Statement: -1, Message: message}
 }
 
-// These rules have a kind that the fields of their findings do not tell.
-var (
-	failureRules   = []string{"not-understood", "rows-in-the-way", "not-null-without-default", "serial-is-no-type"}
-	olderCodeRules = []string{
-		"drop-column", "drop-table", "rename", "rename-column", "required-column", "function-dropped", "enum-replaced",
-	}
-)
-
-func classifyFinding(f lint.Finding) harm.Kind {
-	switch {
-	case f.LosesData:
-		return harm.LosesData
-	case f.PredictsRefusal(), slices.Contains(failureRules, f.Rule):
-		return harm.Fails
-	case slices.Contains(olderCodeRules, f.Rule):
-		return harm.BreaksOlderCode
-	case f.Rule == lint.BrokenCodeRule, f.Rule == lint.SequenceRule:
-		return harm.BreaksQueries
-	case f.ChangesAccess():
-		return harm.ChangesAccess
-	case f.IsAboutLock, f.Holder != nil, f.Rule == lint.LockHeldRule:
-		return harm.Blocks
-	}
-	return harm.Other
-}
-
 // listLinterHarms converts the linter's warnings. A loss, and a file that dbbot cannot read, warn even if allowed.
 func (r Result) listLinterHarms() (found harm.List) {
 	for _, f := range r.Findings {
-		h := harm.Harm{Kind: classifyFinding(f), Evidence: harm.Predicted, Detector: harm.Linter, Finding: f}
+		h := harm.Harm{Kind: f.HarmKind(), Evidence: harm.Predicted, Detector: harm.Linter, Finding: f}
 		h.Object = compare.Object{Table: compare.TableKey(f.Table), Name: f.Name}
 		if f.AllowReason == "" {
 			h.Level = f.Level.ToSeverity()

@@ -10,17 +10,17 @@ import (
 	"github.com/dbbot/dbbot/ops/review/lint"
 )
 
-// Kind says what goes wrong. People read equally severe harms in this order.
-type Kind int
+// Kind says what goes wrong. The linter defines the kinds, because each of its rules declares one.
+type Kind = lint.HarmKind
 
 const (
-	Fails           Kind = iota + 1 // PostgreSQL refuses the file
-	LosesData                       // rows or values are gone afterwards
-	BreaksQueries                   // old and new code fails, for example in a policy or a trigger
-	BreaksOlderCode                 // code from before the file fails
-	ChangesAccess
-	Other
-	Blocks // sessions wait for the file, or the file waits for one
+	Fails           = lint.Fails
+	LosesData       = lint.LosesData
+	BreaksQueries   = lint.BreaksQueries
+	BreaksOlderCode = lint.BreaksOlderCode
+	ChangesAccess   = lint.ChangesAccess
+	Other           = lint.OtherHarm
+	Blocks          = lint.Blocks
 )
 
 // Evidence says how dbbot knows of a harm. A greater value is better.

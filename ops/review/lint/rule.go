@@ -89,11 +89,6 @@ func (f Finding) PredictsRefusal() bool {
 	return f.AllowReason == "" && f.Level == Severe && (f.IsConfirmed || slices.Contains(refusalRules, f.Rule))
 }
 
-// ChangesAccess reports whether the finding warns that roles can access more or fewer rows after the statement.
-func (f Finding) ChangesAccess() bool {
-	return f.AllowReason == "" && f.Level != Note && slices.Contains(access.RuleNames(), f.Rule)
-}
-
 // Check checks the steps of a plan. The findings are in the order of the files, and include allowed ones.
 func Check(steps []ParsedStep, f schema.Facts) []Finding {
 	findings, _ := CheckAndEstimate(steps, f)
@@ -199,9 +194,8 @@ var retiredRules = []string{
 }
 
 func isRuleName(name string) bool {
-	isOfStatement := slices.ContainsFunc(rules, func(r rule) bool { return r.name == name })
-	isOfRehearsal := name == BrokenCodeRule || name == AmbiguousEmbeddingRule || name == OldRuleKeptRule
-	return isOfStatement || isOfRehearsal || slices.Contains(access.RuleNames(), name)
+	_, isFound := findRule(name)
+	return isFound
 }
 
 func allowCommentProblem(a script.AllowComment, isUsed bool) string {
@@ -220,6 +214,7 @@ func allowCommentProblem(a script.AllowComment, isUsed bool) string {
 
 type rule struct {
 	name          string
+	harm          HarmKind
 	dependsOnSize bool
 	level         Level // used if the level does not depend on the size of a table, or if the size is unknown
 	why           string
@@ -229,19 +224,19 @@ type rule struct {
 	isSettled     func(*judgedStatement) bool // see withSkipCondition; may be nil
 }
 
-func newStatementRule(name string, level Level, judge func(*judgedStatement), why string) rule {
-	return rule{name: name, level: level, judge: judge, why: why}
+func newStatementRule(name string, harm HarmKind, level Level, judge func(*judgedStatement), why string) rule {
+	return rule{name: name, harm: harm, level: level, judge: judge, why: why}
 }
 
 // newTableRule creates a rule that checks each statement, and whose level depends on how long the table is blocked. Its
 // findings do not apply to tables that are empty or that the plan itself creates.
-func newTableRule(name string, level Level, judge func(*judgedStatement), why string) rule {
-	return rule{name: name, level: level, judge: judge, why: why, dependsOnSize: true}
+func newTableRule(name string, harm HarmKind, level Level, judge func(*judgedStatement), why string) rule {
+	return rule{name: name, harm: harm, level: level, judge: judge, why: why, dependsOnSize: true}
 }
 
 // newFileRule creates a rule that runs once after the last statement. Its findings name their statement themselves.
-func newFileRule(name string, level Level, judge func(*judgedStatement), why string) rule {
-	return rule{name: name, level: level, judge: judge, why: why, judgesFile: true}
+func newFileRule(name string, harm HarmKind, level Level, judge func(*judgedStatement), why string) rule {
+	return rule{name: name, harm: harm, level: level, judge: judge, why: why, judgesFile: true}
 }
 
 // withSkipCondition is for a rule that predicts what a rehearsal can show.
