@@ -198,7 +198,7 @@ var adviceCases = []adviceCase{
 		},
 	},
 	{
-		hold: release.RevertedMigration, tool: migrate.Supabase, advice: "2_drop_fax is back, but the code is still",
+		hold: release.RevertedMigration, tool: migrate.Supabase, advice: "2_drop_fax is back, but the code may",
 		cause: func(t *team) {
 			restoreOnlyFile(t)
 			mergeCode(t)

@@ -52,7 +52,8 @@ func describeHold(d release.Decision) string {
 	case release.RevertedMigration:
 		effect := cmp.Or(d.Effect, "dbbot cannot tell whether this code fits the database.")
 		if d.AreFilesRestored {
-			return names + ops.Plural(len(d.Names), " is", " are") + " back, but the code is still reverted. " + effect
+			return names + ops.Plural(len(d.Names), " is", " are") + " back, but the code may still be reverted. " +
+				effect
 		}
 		return names + has + " already run, and a revert does not undo that. " + effect
 	case release.PendingMigration:

@@ -7,11 +7,18 @@ import (
 	"testing"
 
 	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/release/harmstore"
 	"github.com/dbbot/dbbot/ops/release/oldercode"
+	"github.com/dbbot/dbbot/ops/review"
+	"github.com/dbbot/dbbot/ops/review/compare"
+	"github.com/dbbot/dbbot/ops/review/lint"
+	"github.com/dbbot/dbbot/ops/review/rehearse"
 	"github.com/dbbot/dbbot/ops/task"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/tasktest"
 )
 
 const (
@@ -107,5 +114,49 @@ func TestUnreadableRecordIsNoEvidence(t *testing.T) {
 	team.merge("id", "3_city", "")
 	if team.check() == "" {
 		t.Error("the revert is released, want a hold")
+	}
+}
+
+func TestReviewThatWarnsOfDefaultOrDoubtsItKeepsRevertWaiting(t *testing.T) {
+	sql := []byte("ALTER TABLE carts ALTER state DROP DEFAULT")
+	migration := migrate.Migration{Name: "3_change", Up: &migrate.File{SQL: sql, Sum: "sum"}}
+	warning := lint.Finding{
+		Rule:            lint.DefaultRule,
+		Level:           lint.Warning,
+		Table:           "public.carts",
+		Name:            "state",
+		Message:         "New rows get NULL in carts.state.",
+		IsFromRehearsal: true,
+		NeedsJudgement:  true,
+	}
+	doubt := warning
+	doubt.Level = lint.Note
+
+	for name, tt := range map[string]struct {
+		findings []lint.Finding
+		want     string
+	}{
+		"warning":    {[]lint.Finding{warning}, "The review of 3_change found: New rows get NULL in carts.state."},
+		"doubt":      {[]lint.Finding{doubt}, "This code may rely on the default of carts.state, which 3_change dropped."},
+		"no finding": {},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var result review.Result
+			result.TracedSteps = lint.ParseSteps([]migrate.Step{{Migration: migration}})
+			result.Rehearsal.Comparison = &compare.Report{}
+			result.Rehearsal.Steps = make([]rehearse.Step, 1)
+			result.ReplaceFindings(tt.findings)
+			store := &tasktest.MemoryStore{}
+			testkit.FailOnError(t, harmstore.SaveReview(t.Context(), store, "orders", result))
+			record, err := oldercode.Records.Read(t.Context(), store, "orders")
+			testkit.FailOnError(t, err)
+
+			breaks := oldercode.Judge(nil, []oldercode.Step{oldercode.NewStep(migration)}, record.Value).Breaks
+
+			sentences := ops.Map(breaks, func(b oldercode.Break) string { return b.Sentence })
+			if got := strings.Join(sentences, " "); got != tt.want {
+				t.Errorf("reason = %q, want %q", got, tt.want)
+			}
+		})
 	}
 }

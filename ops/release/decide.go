@@ -25,7 +25,7 @@ type Decision struct {
 	Since    time.Time    `json:",omitzero"`
 	Next     Step         `json:",omitempty"`
 
-	AreFilesRestored bool `json:",omitempty"` // of RevertedMigration: only the code is still reverted
+	AreFilesRestored bool `json:",omitempty"` // of RevertedMigration: the code may still be reverted
 	MayBeUnfinished  bool `json:",omitempty"` // only for this reason, UnreadDatabase holds a commit without new SQL
 }
 

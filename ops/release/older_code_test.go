@@ -148,3 +148,16 @@ func TestRestoredFileWaitsUntilMigrationUndoesIt(t *testing.T) {
 		}
 	}
 }
+
+func TestRestoredFileThatDbbotCannotReadWaitsDespiteNewMigration(t *testing.T) {
+	const dynamic = "DO $$ BEGIN EXECUTE 'ALTER TABLE carts DROP ' || 'code'; END $$"
+
+	got := Decide(newRevertFacts(dynamic, "ALTER TABLE users ADD city text"))
+
+	if got.Hold != RevertedMigration {
+		t.Errorf("hold = %q, want %q", got.Hold, RevertedMigration)
+	}
+	if got.Next != MergeFixOrAccept {
+		t.Errorf("next step = %q, want that a person decides", got.Next)
+	}
+}

@@ -60,8 +60,8 @@ func (f Facts) listRevertedFiles() (reverted []string, files []migrate.Migration
 	return reverted, slices.Concat(removed, later, omitByName(added, f.Status.DeferredMigrations()))
 }
 
-// judgeRevert returns the reverted files, and what they still do to the commit's code. If dbbot cannot read a restored
-// file, it takes a new migration for the one that undoes it.
+// judgeRevert returns the reverted files, and what they still do to the commit's code. A file that dbbot cannot read
+// always counts, because dbbot cannot tell whether a new migration undoes it.
 func (f Facts) judgeRevert() ([]string, oldercode.Compatibility) {
 	reverted, files := f.listRevertedFiles()
 	if len(reverted) == 0 {
@@ -76,13 +76,9 @@ func (f Facts) judgeRevert() ([]string, oldercode.Compatibility) {
 	})
 	all := oldercode.Judge(omitByName(f.Released.Migrations, files), steps, f.Harms)
 
-	hasRepair := slices.ContainsFunc(steps, func(s oldercode.Step) bool { return s.IsRepair })
 	return reverted, oldercode.Compatibility{
-		Breaks: ops.Filter(all.Breaks, func(b oldercode.Break) bool { return isReverted(b.Migration) }),
-		UnreadFiles: ops.Filter(all.UnreadFiles, func(name string) bool {
-			isUndone := hasRepair && f.isRestoredAlone(name)
-			return isReverted(name) && !isUndone
-		}),
+		Breaks:      ops.Filter(all.Breaks, func(b oldercode.Break) bool { return isReverted(b.Migration) }),
+		UnreadFiles: ops.Filter(all.UnreadFiles, isReverted),
 	}
 }
 

@@ -18,6 +18,8 @@ const (
 	uncheckedReview = `"Harms": null`
 	lostKeyReview   = `"Harms": [{"Table": "public.carts", "Name": "by_code", "Sentence": "Upserts fail."}]`
 	lostViewReview  = `"Harms": [{"Table": "public.open_carts", "Name": "code", "Sentence": "It lacks code."}]`
+	defaultReview   = `"Harms": [{"Table": "public.carts", "Name": "code", "Sentence": "Rows no longer have NULL."}]`
+	functionReview  = `"Harms": [{"Name": "total", "Sentence": "Calls fail."}]`
 	deniedReview    = `"IsComplete": true, "Harms": [{"Sentence": "Permission denied."}]`
 )
 
@@ -25,10 +27,11 @@ func TestRevertReadsStoredReview(t *testing.T) {
 	const hidden, addKey = "SELECT tidy_up()", "CREATE UNIQUE INDEX by_code ON carts (code)"
 	for _, tt := range []struct{ change, review, repair, want string }{
 		{change: "DROP INDEX by_hand", review: cleanReview},
-		{change: dropDefault, review: cleanReview},
+		{change: dropDefault, review: cleanReview + `, "CoversDefaults": true`},
 		{change: narrowView, review: cleanReview},
 		{change: addTag, review: uncheckedReview},
 
+		{change: dropDefault, review: cleanReview, want: "the default of carts.state"},
 		{change: narrowView, review: uncheckedReview, want: "other columns"},
 		{change: narrowView, review: cleanReview + `, "Sum": "of other SQL"`, want: "other columns"},
 		{change: strings.Replace(narrowView, ";", " CASCADE;", 1), review: cleanReview, want: "other columns"},
@@ -46,7 +49,14 @@ func TestRevertReadsStoredReview(t *testing.T) {
 
 		{change: hidden, review: lostKeyReview, repair: addKey},
 		{change: "DROP INDEX by_code", review: lostKeyReview, repair: "ALTER TABLE carts ADD UNIQUE (code)"},
-		{change: "REVOKE ALL ON carts FROM app", review: deniedReview, repair: "GRANT ALL ON carts TO app"},
+		{change: hidden, review: defaultReview, repair: "ALTER TABLE carts ALTER code DROP DEFAULT"},
+		{change: hidden, review: lostViewReview, repair: "CREATE OR REPLACE VIEW open_carts AS SELECT * FROM carts"},
+		{change: hidden, review: functionReview, repair: "CREATE FUNCTION public.total() RETURNS int RETURN 1"},
+
+		{change: "REVOKE ALL ON carts FROM app", review: deniedReview, repair: addTag, want: "denied"},
+		{change: hidden, review: defaultReview, repair: "CREATE INDEX ON carts (code)", want: "no longer have NULL"},
+		{change: hidden, review: defaultReview, repair: "ALTER TABLE users ADD code text", want: "no longer have NULL"},
+		{change: hidden, review: functionReview, repair: "ALTER TABLE carts ADD total int", want: "Calls fail."},
 	} {
 		facts := newRevertFacts(tt.change, tt.repair)
 		sum := facts.Released.Migrations[1].Up.Sum

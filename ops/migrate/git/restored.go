@@ -14,8 +14,8 @@ import (
 // directly.
 var changeDepths = []int{2, 50, 500}
 
-// ListFilesRestoredAlone returns the files of a folder that were reverted since base, and came back without their code.
-// Their paths are relative to the folder. It finds none if base is no recent ancestor of the commit.
+// ListFilesRestoredAlone returns the files of a folder that were reverted since base, and may have come back without
+// their code. Their paths are relative to the folder. It finds none if base is no recent ancestor of the commit.
 func (r *Repository) ListFilesRestoredAlone(ctx context.Context, dir, base, commit string) ([]string, error) {
 	dir = path.Clean(filepath.ToSlash(dir))
 	key := folderRange{dir: dir, base: base, commit: commit}
@@ -111,8 +111,9 @@ func parseChanges(log string) (commits [][]fileChange) {
 	return commits
 }
 
-// findFilesRestoredAlone takes the other files of the deleting commit for the reverted code. If that commit has none,
-// the revert may have several commits, so all before the file's return count.
+// findFilesRestoredAlone takes the other files of the deleting commit for the reverted code. The code is back only if
+// each of them is exactly as before. If that commit has none, the revert may have several commits, so any change of
+// code before the file's return counts.
 func findFilesRestoredAlone(commits [][]fileChange, prefix string) (restored []string) {
 	isCode := func(c fileChange) bool { return !strings.HasPrefix(c.path, prefix) }
 	newest := mapContents(slices.Concat(commits...))
@@ -127,10 +128,11 @@ func findFilesRestoredAlone(commits [][]fileChange, prefix string) (restored []s
 			}
 
 			code := ops.Filter(changes, isCode)
+			mayBeReverted := slices.ContainsFunc(code, func(c fileChange) bool { return newest[c.path] != c.before })
 			if len(code) == 0 {
-				code = ops.Filter(slices.Concat(commits[:i+1+returnsAfter]...), isCode)
+				mayBeReverted = slices.ContainsFunc(slices.Concat(commits[:i+1+returnsAfter]...), isCode)
 			}
-			if isStillReverted(mapContents(code), newest) {
+			if mayBeReverted {
 				restored = append(restored, strings.TrimPrefix(deleted, prefix))
 			}
 		}
@@ -157,16 +159,4 @@ func mapContents(changes []fileChange) map[string]string {
 		contents[change.path] = change.after
 	}
 	return contents
-}
-
-// isStillReverted reports whether at least half of the files are as the revert left them. A hotfix changes few of
-// them, and a feature that returns changes most.
-func isStillReverted(reverted, newest map[string]string) bool {
-	unchangedCount := 0
-	for name, content := range reverted {
-		if newest[name] == content {
-			unchangedCount++
-		}
-	}
-	return unchangedCount > 0 && 2*unchangedCount >= len(reverted)
 }

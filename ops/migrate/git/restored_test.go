@@ -19,22 +19,25 @@ func (t testRepository) commitWords(words string) string {
 	return t.commit("Step")
 }
 
-func TestFileIsRestoredAloneWhileItsCodeStaysReverted(t *testing.T) {
+func TestFileIsRestoredAloneUnlessItsCodeIsExactlyBack(t *testing.T) {
 	testkit.SkipIfShort(t)
 	const revert, restore = "db/2= a=old b=old c=", "db/2=drop"
 	for name, tt := range map[string]struct {
 		commits []string
 		want    string
 	}{
-		"only the file":          {[]string{revert, restore}, "2"},
-		"hotfixes around it":     {[]string{revert, "x=1", "", restore, "y=1"}, "2"},
-		"a hotfix in its code":   {[]string{revert, restore + " a=fixed"}, "2"},
-		"a revert in two steps":  {[]string{"a=old", "db/2=", restore}, "2"},
-		"reverted a second time": {[]string{revert, restore + " a=new b=new c=new", "a=old b=old c="}, "2"},
+		"only the file":            {[]string{revert, restore}, "2"},
+		"hotfixes around it":       {[]string{revert, "x=1", "", restore, "y=1"}, "2"},
+		"a hotfix in its code":     {[]string{revert, restore + " a=fixed"}, "2"},
+		"a revert in two steps":    {[]string{"a=old", "db/2=", restore}, "2"},
+		"a hotfix in most files":   {[]string{revert, restore, "a=fixed b=fixed"}, "2"},
+		"a hotfix in its one file": {[]string{"db/2= a=old", restore, "a=fixed"}, "2"},
+		"corrected code later":     {[]string{revert, "x=1 y=1 z=1", restore, "a=fixed c=new"}, "2"},
+		"reverted a second time":   {[]string{revert, restore + " a=new b=new c=new", "a=old b=old c="}, "2"},
 
 		"not restored":         {commits: []string{revert}},
 		"with its code":        {commits: []string{revert, restore + " a=new b=new c=new"}},
-		"corrected code later": {commits: []string{revert, "x=1 y=1 z=1", restore, "a=fixed c=new"}},
+		"its code comes later": {commits: []string{revert, "x=1 y=1 z=1", restore, "a=new b=new c=new"}},
 		"deleted by mistake":   {commits: []string{"db/2=", restore}},
 		"renamed and back":     {commits: []string{"db/2= db/3=drop x=1", restore + " db/3="}},
 	} {

@@ -33,9 +33,16 @@ func SaveReview(ctx context.Context, store task.Store, database string, result r
 	})
 }
 
-// isComplete reports whether the catalogues were compared around all statements of the files.
+// isComplete reports whether the catalogues were compared around all statements of the files, and have left no doubt
+// about older code.
 func isComplete(result review.Result) bool {
 	isCompared := result.HasPassedRehearsal() && result.Rehearsal.Comparison != nil
+	isDoubt := func(f lint.Finding) bool {
+		return f.Level == lint.Note && f.NeedsJudgement && f.HarmKind() == harm.BreaksOlderCode
+	}
+	if slices.ContainsFunc(result.Findings, isDoubt) {
+		return false
+	}
 	return isCompared && result.Unchecked.IncompleteReason == "" && !result.TracedSteps[0].Step.Resume
 }
 

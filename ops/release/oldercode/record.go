@@ -30,6 +30,8 @@ type Review struct {
 	// IsComplete means that dbbot has compared the catalogues directly before and after this file, without a gap. Only
 	// then is the lack of a harm evidence.
 	IsComplete bool `json:",omitempty"`
+	// CoversDefaults is false in the reviews of version 0.17 and older, which did not store a changed default.
+	CoversDefaults bool `json:",omitempty"`
 }
 
 // Harm is one way in which a file breaks older code.
@@ -47,8 +49,11 @@ func (r Record) AddPlan(steps []Step, harms map[string][]Harm, isComplete bool) 
 	for _, step := range steps {
 		last, _ := r.findReview(step)
 		review := Review{
-			Name: step.Name, Sum: step.File.Sum, IsComplete: isComplete && len(steps) == 1,
-			Harms: removeRepeats(slices.Concat(last.Harms, harms[step.Name], assigned[step.Name])),
+			Name:           step.Name,
+			Sum:            step.File.Sum,
+			Harms:          removeRepeats(slices.Concat(last.Harms, harms[step.Name], assigned[step.Name])),
+			IsComplete:     isComplete && len(steps) == 1,
+			CoversDefaults: true,
 		}
 		r.Reviews = append(ops.Filter(r.Reviews, func(old Review) bool { return old.Name != step.Name }), review)
 	}
@@ -123,7 +128,7 @@ func (h Harm) isNamedIn(step Step) bool {
 }
 
 // listLastingHarms returns the harms of a step that still concern the older code after all steps, which leave these
-// breaks. If the text does not show a harm, any repair that names its object ends it.
+// breaks. If the text does not show a harm, only a repair that defines its object again ends it.
 func (t *tracker) listLastingHarms(step Step, review Review, breaks []Break) []Harm {
 	if len(review.Harms) == 0 {
 		return nil
@@ -134,7 +139,7 @@ func (t *tracker) listLastingHarms(step Step, review Review, breaks []Break) []H
 		if slices.ContainsFunc(own, h.isExplainedBy) {
 			return slices.ContainsFunc(breaks, h.isExplainedBy)
 		}
-		return !t.isUnknownToOlderCode(h.Table) && !slices.ContainsFunc(t.repairs, h.isNamedIn)
+		return !t.isUnknownToOlderCode(h.Table) && !slices.ContainsFunc(t.repairs, h.isRepairedBy)
 	})
 }
 
@@ -143,7 +148,8 @@ func (t *tracker) listLastingHarms(step Step, review Review, breaks []Break) []H
 func applyReview(breaks []Break, review Review, harms []Harm) []Break {
 	fromText := ops.Filter(breaks, func(b Break) bool {
 		isConfirmed := slices.ContainsFunc(harms, func(h Harm) bool { return h.isExplainedBy(b) })
-		isReplaced := b.Migration == review.Name && b.isComparable && (review.IsComplete || isConfirmed)
+		isCovered := review.IsComplete && (review.CoversDefaults || b.part.kind != columnDefault)
+		isReplaced := b.Migration == review.Name && b.isComparable && (isCovered || isConfirmed)
 		return !isReplaced
 	})
 

@@ -1,0 +1,44 @@
+package oldercode
+
+import (
+	"slices"
+
+	pg "github.com/pganalyze/pg_query_go/v6"
+
+	"github.com/dbbot/dbbot/ops/sql/sqltree"
+)
+
+// isRepairedBy reports whether a step defines the harm's object again. It is false if the object is unknown, because
+// dbbot then cannot tell.
+func (h Harm) isRepairedBy(step Step) bool {
+	return slices.ContainsFunc(listStatements(step.File), h.isDefinedBy)
+}
+
+func (h Harm) isDefinedBy(node *pg.Node) bool {
+	if function := node.GetCreateFunctionStmt(); function != nil {
+		return h.Table == "" && h.Name == sqltree.UnqualifiedName(function.GetFuncname())
+	}
+	if created := sqltree.CreatedRelation(node); created != nil {
+		return formatKey(created) == h.Table
+	}
+
+	isOwnRule := func(rule part) bool { return rule.relation == h.Table && rule.name == h.Name }
+	if slices.ContainsFunc(listCreatedRules(node), isOwnRule) {
+		return true
+	}
+
+	isOwnTable := formatKey(node.GetAlterTableStmt().GetRelation()) == h.Table
+	return isOwnTable && slices.ContainsFunc(sqltree.AlterCommands(node), h.isColumnDefinedBy)
+}
+
+func (h Harm) isColumnDefinedBy(command *pg.AlterTableCmd) bool {
+	switch command.GetSubtype() {
+	case pg.AlterTableType_AT_AddColumn:
+		return command.GetDef().GetColumnDef().GetColname() == h.Name
+	case pg.AlterTableType_AT_ColumnDefault, pg.AlterTableType_AT_AddIdentity,
+		pg.AlterTableType_AT_DropNotNull, pg.AlterTableType_AT_AlterColumnType:
+		return command.GetName() == h.Name
+	default:
+		return false
+	}
+}
