@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
 	"github.com/dbbot/dbbot/ops/release"
@@ -49,7 +50,7 @@ func (b buildGateCheck) releaseNewestAllowedBuild(ctx context.Context) error {
 			continue // the rollback has its own message
 		}
 		if facts.Live.Name != "" { // only the live release holds it, so no older build may replace that either
-			b.outcome.block(d, describeHold(decision))
+			b.outcome.block(d, migrations.DescribeHold(decision))
 			break
 		}
 		b.reportWaitingBuild(d, decision, i == 0)
@@ -174,7 +175,7 @@ func (b buildGateCheck) reportWaitingBuild(d vercel.Deployment, decision release
 
 	isReplacedSoon := decision.Hold == release.ReplacedMigration && b.releases.Builds[0].State.IsBuilding()
 	if isNewest && !decision.Hold.ConcernsDatabase() && !isReplacedSoon {
-		b.outcome.block(d, describeHold(decision))
+		b.outcome.block(d, migrations.DescribeHold(decision))
 		b.outcome.CanPromoteBlocked = decision.Next == release.Promote
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
 	"github.com/dbbot/dbbot/ops/release"
@@ -249,7 +250,7 @@ func (a AppReleases) explainNotLive(d vercel.Deployment) string {
 	case a.describeHeldPushes() != nil || !a.isNewerThanLive(d):
 		return ""
 	case isHeld:
-		return describeHold(held.Decision)
+		return migrations.DescribeHold(held.Decision)
 	case a.Production.IsStaged:
 		return "dbbot has not promoted it yet."
 	case d.WaitsForChecks:

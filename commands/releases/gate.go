@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/git"
 	"github.com/dbbot/dbbot/ops/release"
@@ -47,7 +48,7 @@ func (g gateCheck) describeForGitHub(ctx context.Context, decision release.Decis
 		return describeHoldInPublic(decision), g.record.Link
 	}
 	decision.Request.Reason = "" // its author wrote it for the channel
-	return git.FitDescription(describeHold(decision)), g.record.Link
+	return git.FitDescription(migrations.DescribeHold(decision)), g.record.Link
 }
 
 func (g gateCheck) storeDecisions(ctx context.Context, gate release.Gate) error {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
@@ -26,7 +27,7 @@ func DescribeHeldReleases(database string, queue release.Queue) problem.Problem 
 	return problem.Problem{
 		Database: database, Kind: problem.ReleaseHeld, Since: queue.Since,
 		Title:       subject + " for " + answer.ShortName(database),
-		Summary:     describeHold(queue.Cause.Decision),
+		Summary:     migrations.DescribeHold(queue.Cause.Decision),
 		Consequence: "Waiting since " + since + ": " + commits + ".",
 		Fix:         fix, Suggestion: suggestion,
 	}
@@ -71,7 +72,8 @@ func EndedHoldView(target ops.Target, lastReason string, isReplaced bool) answer
 
 // CommitBehindHoldView is a reply to the message that explains the hold.
 func CommitBehindHoldView(commit release.WaitingCommit, author answer.Text) answer.View {
-	news := answer.Textf("%s is merged, but cannot go live yet. %s", nameCommit(commit), describeHold(commit.Decision))
+	reason := migrations.DescribeHold(commit.Decision)
+	news := answer.Textf("%s is merged, but cannot go live yet. %s", nameCommit(commit), reason)
 	return answer.View{Lead: answer.JoinTexts(" ", author, news)}
 }
 
@@ -133,7 +135,7 @@ func (a AppReleases) describeHeldBuilds() answer.Text {
 	if len(held) == 0 {
 		return nil
 	}
-	return answer.Textf("%s. %s", formatWaitingCount(len(held), "build"), describeHold(held[0].Decision))
+	return answer.Textf("%s. %s", formatWaitingCount(len(held), "build"), migrations.DescribeHold(held[0].Decision))
 }
 
 // recordTimeout limits the reading of dbbot's own records. It is short, because an answer is useful without them.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
 	"github.com/dbbot/dbbot/ops/release"
@@ -109,7 +110,7 @@ func (t Tools) missingSQLSection(ctx context.Context, r AppReleases, to vercel.D
 		return nil
 	}
 
-	reason := answer.PlainText(describeHold(decision))
+	reason := answer.PlainText(migrations.DescribeHold(decision))
 	return &answer.Section{ID: "database", Title: "Database", Severity: ops.Critical, Summary: reason}
 }
 
