@@ -280,7 +280,7 @@ func FormatRequestCall(r approval.Request) string {
 		return buttonOnlyArgs.ReplaceAllString(call.LegacyLine, "")
 	}
 	maps.DeleteFunc(call.Args, func(name string, _ any) bool {
-		return name == SessionStartArg.Name || name == WorkStartArg.Name
+		return name == SessionStartArg.Name || name == WorkStartArg.Name || name == ShownHoldArg.Name
 	})
 	return FormatCall(call)
 }

@@ -28,8 +28,30 @@ var MigrateAcceptInfo = declare(CommandInfo{
 	HelpParent: MigrateResolveInfo.Path,
 	Summary:    "accept differences between the files and the migration history",
 	Example:    "migrate accept orders -- the first ten were squashed", Needs: NeedsMigrations,
-	Args: []Arg{RequiredDatabaseArg, AcceptModelsArg},
+	Args: []Arg{RequiredDatabaseArg, AcceptModelsArg, AcceptScopeArg, ShownHoldArg},
 })
+
+// The values of AcceptScopeArg.
+const (
+	AcceptFiles   = "files"
+	AcceptDrift   = "drift"
+	AcceptRelease = "release"
+)
+
+// AcceptScopeArg limits migrate accept to the subject of one message.
+var AcceptScopeArg = Arg{
+	Name:     AcceptFiles + "|" + AcceptDrift + "|" + AcceptRelease,
+	Kind:     WordArg,
+	Optional: true,
+	Hint:     "only the differences of files, the changes outside migrations, or what a release waits for",
+}
+
+// ShownHoldArg identifies the hold that a message has shown.
+var ShownHoldArg = Arg{
+	Name: "hold",
+	Kind: NamedArg,
+	Hint: "why the release waits. Buttons set this, so that they never end a newer hold",
+}
 
 // AcceptModelsArg raises the risk of migrate accept to that of a promotion.
 var AcceptModelsArg = Arg{

@@ -30,10 +30,10 @@ func DeferUntilReleaseCommand(t Tools) command.Command {
 func newDeferEdit(s DatabaseMigrations, _ wantedHistoryEdit) (historyEdit, error) {
 	names, effect := migrate.Names(s.deferrable), answer.PlainText(deferEffect)
 
-	edit, err := s.newAcceptEdit(s.deferrable, nil)
+	edit := s.newAcceptEdit(s.deferrable)
 	edit.view = answer.View{Title: "After the release: " + answer.JoinNames(names), Lead: effect}
 	edit.view.Short = new(newNotice(ops.NoSeverity, "Run "+formatNameRange(names)+" after the release", effect))
-	return edit, err
+	return edit, nil
 }
 
 // readDeferrable returns an error if no migration can be deferred.

@@ -2,9 +2,7 @@ package migrations
 
 import (
 	"context"
-	"errors"
 	"slices"
-	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
@@ -89,7 +87,7 @@ func listDriftedObjects(drift migrate.Drift) (lines []answer.Text) {
 }
 
 func describeHowToEndDrift(target ops.Target) answer.Text {
-	accept := answer.LiteralSpan("/db migrate accept " + command.QuoteArg(target.Database))
+	accept := formatAcceptCommand(target, command.AcceptDrift)
 	return answer.Textf("Undo this, or write a migration so that other databases get it too. "+
 		"If it is intended, or a migration has it already: %v.", accept)
 }
@@ -112,65 +110,4 @@ func DescribeDrift(target ops.Target, drift migrate.Drift) problem.Problem {
 	p.Consequence = "Roles may have other rights now, and statements may fail or act differently."
 	p.Fix = describeHowToEndDrift(target).String()
 	return p
-}
-
-// newAcceptDifferencesEdit accepts the differences between files and history, and the changes outside of migrations.
-func newAcceptDifferencesEdit(s DatabaseMigrations, w wantedHistoryEdit) (e historyEdit, err error) {
-	if w.acceptsModels {
-		return newAcceptModelsEdit(s)
-	}
-
-	objects := s.drift.Objects()
-	e, err = s.newAcceptEdit(s.Status.PlanAcceptDifferences(s.releaseHolders...))
-	switch hasNoOthers := errors.Is(err, migrate.ErrNothingToAccept); {
-	case hasNoOthers && s.driftErr != nil:
-		return e, s.driftErr
-	case hasNoOthers && len(objects) > 0:
-		err = nil
-	}
-
-	for _, o := range objects {
-		e.Objects = append(e.Objects, migrationNameAndSum{Name: migrate.AcceptedObjectPrefix + o.Name, Sum: o.Sum})
-	}
-	e.view = answer.View{
-		Title: "Accept " + ops.FormatCount(len(e.migrations)+len(objects), "difference"),
-		Lead: answer.PlainText("migrate status no longer shows them, until a file changes again. " +
-			"Only dbbot's own record changes. No SQL is run."),
-	}
-	if len(objects) > 0 {
-		e.view.Lead = answer.PlainText("dbbot no longer reports them, until they change again. Only dbbot's own record changes. No SQL is run.")
-	}
-
-	e.view.Short = new(newNotice(ops.NoSeverity, "Accept "+describeAccepted(len(e.migrations), len(objects)), e.view.Lead))
-	if len(s.releaseHolders) > 0 {
-		warnOfFreedReleases(&e.view, s.releaseHolders)
-	}
-	if len(e.migrations) > 0 {
-		addMigrationNames(&e.view, e.migrations)
-	}
-	if len(objects) > 0 {
-		names := strings.Join(migrate.DescribeObjects(objects), "\n")
-		e.view.AddCode("Objects", names)
-		addReadableSQL(e.view.Short, names)
-	}
-	return e, err
-}
-
-func describeAccepted(fileCount, objectCount int) string {
-	files := ops.FormatCount(fileCount, "difference") + " between files and history"
-	objects := ops.FormatCount(objectCount, "change") + " outside migrations"
-	switch {
-	case objectCount == 0:
-		return files
-	case fileCount == 0:
-		return objects
-	}
-	return files + ", and " + objects
-}
-
-// acceptedObjects returns the objects in the form in which dbbot records accepted migrations.
-func (h HistoryEditPlan) acceptedObjects() []migrate.Migration {
-	return ops.Map(h.Objects, func(o migrationNameAndSum) migrate.Migration {
-		return migrate.Migration{Name: o.Name, Up: &migrate.File{Sum: o.Sum}}
-	})
 }

@@ -60,23 +60,6 @@ func newBaselineEdit(s DatabaseMigrations, w wantedHistoryEdit) (e historyEdit, 
 	return e, nil
 }
 
-// AcceptDifferencesCommand accepts intended differences between the files and the history, for example after several files were squashed into
-// one.
-func AcceptDifferencesCommand(t Tools) command.Command {
-	change := historyEditChange{tools: t, readsDrift: true, newEdit: newAcceptDifferencesEdit}
-	c := change.newCommand(command.MigrateAcceptInfo, parseVersion)
-
-	bind := c.Bind
-	c.Bind = func(v command.Values) (command.BoundCall, error) {
-		call, err := bind(v)
-		if v.Word(command.AcceptModelsArg.Name) != "" {
-			call.Risk = ops.RiskChange
-		}
-		return call, err
-	}
-	return c
-}
-
 // ResolveCommand marks one migration as applied or rolled back.
 func ResolveCommand(t Tools) command.Command {
 	return historyEditChange{tools: t, newEdit: newResolveEdit}.newCommand(command.MigrateResolveInfo, parseMigrationResolution)
@@ -144,13 +127,12 @@ type wantedHistoryEdit struct {
 	target        ops.Target
 	versionOrName string
 	applied       bool // only for resolve: the new state is applied, otherwise rolled back
-	acceptsModels bool // only for accept
+	acceptance
 }
 
-// parseVersion is for commands whose only arguments are a database and, for some, a version or a flag.
+// parseVersion is for commands whose only arguments are a database and, for some, a version.
 func parseVersion(v command.Values) (wantedHistoryEdit, ops.Target, error) {
 	w := wantedHistoryEdit{target: v.Databases()[0], versionOrName: v.Word(command.VersionArg.Name)}
-	w.acceptsModels = v.Word(command.AcceptModelsArg.Name) != ""
 	return w, w.target, nil
 }
 
@@ -177,6 +159,8 @@ type HistoryEditPlan struct {
 	AcceptsDifferences bool                  `json:"accepted,omitempty"` // changes only dbbot's own record, not the tool's history
 
 	Objects []migrationNameAndSum `json:"objects,omitempty"` // changed outside of migrations, and accepted
+	// HoldReasons says why releases wait until this acceptance.
+	HoldReasons []string `json:"holds,omitempty"`
 }
 
 type migrationNameAndSum struct {
@@ -185,9 +169,9 @@ type migrationNameAndSum struct {
 }
 
 // newAcceptEdit builds an edit that changes only dbbot's own record of accepted differences.
-func (d DatabaseMigrations) newAcceptEdit(migrations []migrate.Migration, err error) (historyEdit, error) {
+func (d DatabaseMigrations) newAcceptEdit(migrations []migrate.Migration) historyEdit {
 	plan := HistoryEditPlan{To: d.Status.CurrentVersion, StillFailed: d.Status.Failed, AcceptsDifferences: true}
-	return historyEdit{migrations: migrations, HistoryEditPlan: plan}, err
+	return historyEdit{migrations: migrations, HistoryEditPlan: plan}
 }
 
 func (h historyEditChange) newCommand(about command.CommandInfo, parse func(command.Values) (wantedHistoryEdit, ops.Target, error)) command.Command {
@@ -212,7 +196,7 @@ func (h historyEditChange) plan(ctx context.Context, w wantedHistoryEdit) (plann
 		s.Status, err = s.Status.IgnoreOtherTool(), nil
 	}
 	if err == nil && h.readsDrift {
-		s.releaseHolders, err = h.tools.listReleaseHolders(ctx, s, w.acceptsModels)
+		s.holds, err = h.tools.listAcceptableHolds(ctx, s)
 	}
 	if err != nil {
 		return planned, err
@@ -286,6 +270,9 @@ func (h historyEditChange) outcomeView(set migrate.MigrationSet, p HistoryEditPl
 		newState = answer.PlainText(answer.JoinNonEmpty(" ", h.doneText, "No SQL was run."))
 	}
 	view.Short = new(newNotice(ops.OK, h.formatOutcomeTitle(set, p), newState))
+	for _, reason := range p.HoldReasons {
+		view.Short.AddParagraph(ops.NoSeverity, answer.PlainText("Releases no longer wait for this: "+reason))
+	}
 	return view
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -113,47 +112,4 @@ func newReleaseRequest(r approval.Request) release.Request {
 		request.Sums[step.Name] = step.Sum
 	}
 	return request
-}
-
-// listReleaseHolders returns the files or objects that hold a release until somebody accepts them. The migration
-// history alone does not show all of them.
-func (t Tools) listReleaseHolders(ctx context.Context, d DatabaseMigrations, wantsModels bool) ([]string, error) {
-	gates := t.Databases[d.Target.Database].ReleaseGates
-	if len(gates) == 0 || t.TaskRecords == nil {
-		return nil, nil
-	}
-
-	record, err := release.Records.Read(ctx, t.TaskRecords, d.Target.Database)
-	return ops.Filter(record.Value.ListAcceptableNames(gates, wantsModels), func(name string) bool {
-		isPending := slices.Contains(migrate.Names(d.Status.Pending), name) // to accept it would defer it
-		return (!isPending || d.Status.IsWaitingForTool()) && !d.Status.IsAccepted(name)
-	}), err
-}
-
-// newAcceptModelsEdit accepts no other difference, because those need another permission.
-func newAcceptModelsEdit(s DatabaseMigrations) (historyEdit, error) {
-	if len(s.releaseHolders) == 0 {
-		return historyEdit{}, &ops.Error{
-			Message: "No commit status waits only because its models lack a migration.",
-			Hint:    "Run the pending migrations first. To release a build at Vercel, use /db deploy promote.",
-		}
-	}
-
-	objects := ops.Map(s.releaseHolders, func(name string) migrate.Migration { return migrate.Migration{Name: name} })
-	e, err := s.newAcceptEdit(objects, nil)
-
-	e.view = answer.View{Title: "Release models that lack a migration", Lead: answer.PlainText("No SQL is run.")}
-	e.view.Short = new(newNotice(ops.Warning, e.view.Title, e.view.Lead))
-	warnOfFreedReleases(&e.view, s.releaseHolders)
-	addMigrationNames(&e.view, objects)
-	return e, err
-}
-
-// warnOfFreedReleases adds the consequence to the plan of an acceptance.
-func warnOfFreedReleases(view *answer.View, holders []string) {
-	warning := answer.Textf("Releases then no longer wait for %v. If their code does not fit the database, it fails.",
-		answer.LiteralNames(holders))
-
-	view.AddWithSeverity(&answer.Section{ID: "release", Title: "Release", Severity: ops.Warning, Summary: warning})
-	view.Short.AddWithSeverity(answer.Paragraph(ops.Warning, warning))
 }

@@ -92,7 +92,7 @@ func (d DatabaseMigrations) describeHowToAccept() answer.Text {
 		return nil
 	}
 
-	accept := answer.LiteralSpan("/db migrate accept " + command.QuoteArg(d.Target.Database))
+	accept := formatAcceptCommand(d.Target, command.AcceptFiles)
 	return answer.Textf("If these differences are intended, for example after a squash, accept them: %v.", accept)
 }
 

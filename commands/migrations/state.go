@@ -42,7 +42,7 @@ type DatabaseMigrations struct {
 
 	watched watched.Record // only after readWatchedMigrations
 
-	releaseHolders []string // only for an acceptance; see listReleaseHolders
+	holds []acceptableHold // only for an acceptance
 }
 
 func (t Tools) ReadDatabaseMigrations(ctx context.Context, target ops.Target) (DatabaseMigrations, error) {

@@ -193,12 +193,14 @@ var adviceCases = []adviceCase{
 		hold: release.RevertedMigration, tool: migrate.Prisma, advice: "bring the newer code back",
 		cause: restoreOnlyFile,
 		follow: func(t *team) {
-			t.writeCode("id")
+			t.runGit("rm", "app.sql") // the newer code had no such file
 			mergeCode(t)
 		},
 	},
 	{
-		hold: release.RevertedMigration, tool: migrate.Supabase, advice: "2_drop_fax is back, but the code may",
+		hold:   release.RevertedMigration,
+		tool:   migrate.Supabase,
+		advice: "2_drop_fax is back, but the code may",
 		cause: func(t *team) {
 			restoreOnlyFile(t)
 			mergeCode(t)

@@ -82,7 +82,7 @@ func FindExplainingRequest(d release.Decision, open []approval.Request) (_ appro
 	return ops.Find(open, func(r approval.Request) bool {
 		switch d.Next {
 		case release.MergeFixOrAccept:
-			return r.Command == command.MigrateAcceptInfo.Path
+			return migrations.MayEndHold(r)
 		case release.Promote:
 			return r.Command == command.DeployPromoteInfo.Path
 		case release.MergeFix, release.RestoreAccess:

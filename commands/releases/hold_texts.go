@@ -35,9 +35,6 @@ func describeHoldInPublic(d release.Decision) string {
 	return cmp.Or(publicReasons[d.Hold], general) + " Details are in Slack."
 }
 
-// acceptButton names its consequence, because most policies accept files without an approval.
-const acceptButton = "Accept and release"
-
 const sharedNumberFix = "If two files share a number, give a higher number to the one that has not run."
 
 const missingFolderFix = "If the folder has moved, set migrations.dir in dbbot.yml to its new place, " +
@@ -61,7 +58,7 @@ var fileFixes = map[release.Hold]string{
 func describeNextStep(database string, commit release.WaitingCommit) (string, *ops.Suggestion) {
 	fix := cmp.Or(commit.Tool.Definition().Advice.IgnoredFileFix, fileFixes[commit.Hold])
 	if commit.AreFilesRestored {
-		fix = "Add a migration that undoes the change, or bring the newer code back."
+		fix = "Add a migration that undoes the change, or bring the newer code back exactly as it was."
 	}
 
 	if commit.Hold == release.UnreadDatabase {
@@ -92,7 +89,7 @@ func describeNextStep(database string, commit release.WaitingCommit) (string, *o
 			advice = fix + " If the application migrates at its start, you can release it now. It then runs " +
 				answer.JoinFewNames(ops.Map(commit.Names, ops.PrintableName)) + " without dbbot's checks."
 		}
-		return advice, &ops.Suggestion{Name: acceptButton, Call: newAcceptCall(database, commit.Hold)}
+		return advice, new(migrations.SuggestAcceptAndRelease(database, commit.Decision))
 	case release.Promote:
 		advice := answer.JoinNonEmpty(" ", fix, "To release the build anyway, promote it.")
 		promote := command.DeployPromoteInfo.Call(commit.Build, commit.App)
@@ -104,12 +101,4 @@ func describeNextStep(database string, commit release.WaitingCommit) (string, *o
 	case release.Wait, release.MergeFix:
 	}
 	return fix, &ops.Suggestion{Call: command.MigrateStatusInfo.DatabaseCall(database)}
-}
-
-func newAcceptCall(database string, hold release.Hold) ops.CommandCall {
-	call := command.MigrateAcceptInfo.DatabaseCall(database)
-	if hold == release.MissingMigration {
-		call.Args[command.AcceptModelsArg.Name] = command.AcceptModelsArg.Name
-	}
-	return call
 }

@@ -182,8 +182,8 @@ func (t Tools) modelProblemView(
 	}
 	if t.Databases[target.Database].WritesCommitStatuses {
 		effects = append(effects, "The commit status stays pending, unless somebody accepts the difference.")
-		accept := newAcceptCall(target.Database, release.MissingMigration)
-		view.Buttons = append(view.Buttons, answer.Button{Name: acceptButton, Call: accept})
+		accept := migrations.SuggestAcceptAndRelease(target.Database, release.Decision{Hold: release.MissingMigration})
+		view.Buttons = append(view.Buttons, answer.Button{Name: accept.Name, Call: accept.Call})
 	}
 	if effects == nil {
 		effects = []string{"No release waits for dbbot, so queries of this code fail when it is live."}

@@ -25,6 +25,12 @@ type Decision struct {
 	Since    time.Time    `json:",omitzero"`
 	Next     Step         `json:",omitempty"`
 
+	// HistoryNames is how the history lists the files of RevertedMigration. Some tools store only a number.
+	HistoryNames []string `json:",omitempty"`
+
+	// Following is the hold of a harmful revert, if the commit would wait for that next.
+	Following *Decision `json:",omitempty"`
+
 	AreFilesRestored bool `json:",omitempty"` // of RevertedMigration: the code may still be reverted
 	MayBeUnfinished  bool `json:",omitempty"` // only for this reason, UnreadDatabase holds a commit without new SQL
 }
@@ -98,6 +104,7 @@ func Decide(f Facts) Decision {
 	for _, findHold := range rules {
 		if decision := findHold(f); decision.IsHeld() {
 			decision.Since = f.ReadyAt
+			decision.Following = findFollowingRevert(f, decision)
 			return decision
 		}
 	}

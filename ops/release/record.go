@@ -88,17 +88,22 @@ func (q *Queue) addCommits(newestFirst []WaitingCommit) {
 	}
 }
 
-// ListAcceptableNames returns either the files or the objects of models whose acceptance ends a hold.
-func (r *Record) ListAcceptableNames(gates []string, wantsModels bool) (names []string) {
+// ListNewestHolds returns the newest waiting commit of each gate, once for each of its known holds.
+func (r *Record) ListNewestHolds(gates []string) (commits []WaitingCommit) {
 	for _, name := range gates {
 		waiting := r.Gates[name].Waiting
-		if len(waiting) > 0 && (waiting[0].Hold == MissingMigration) == wantsModels {
-			names = append(names, waiting[0].ListAcceptableNames()...)
+		if len(waiting) == 0 {
+			continue
+		}
+
+		commit := waiting[0]
+		commits = append(commits, commit)
+		if commit.Following != nil {
+			commit.Decision = *commit.Following
+			commits = append(commits, commit)
 		}
 	}
-
-	slices.Sort(names)
-	return slices.Compact(names)
+	return commits
 }
 
 // ListLastMigrations returns the last due migration of each commit that waits for nothing else, the newest first. Such

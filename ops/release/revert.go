@@ -21,11 +21,38 @@ func findHarmfulRevert(f Facts) Decision {
 		return Decision{}
 	}
 
+	decision.HistoryNames = f.listHistoryNames(names)
 	decision.AreFilesRestored = len(ops.Filter(names, f.isRestoredAlone)) == len(names)
 	if len(compatibility.Breaks) > 0 {
 		decision.Effect = compatibility.Breaks[0].Sentence
 	}
 	return decision
+}
+
+// findFollowingRevert returns the hold of a revert that an acceptable hold hides, so that people see both before they
+// accept one.
+func findFollowingRevert(f Facts, first Decision) *Decision {
+	if !slices.Contains([]Hold{ReusedVersion, OvertakenFile, IgnoredFile, EditedFile}, first.Hold) {
+		return nil
+	}
+	if revert := findHarmfulRevert(f); revert.IsHeld() {
+		return &revert
+	}
+	return nil
+}
+
+// listHistoryNames returns the entries that the status reports as missing because of the reverted files.
+func (f Facts) listHistoryNames(reverted []string) []string {
+	removed := ops.Filter(omitByName(f.listAppliedBefore(), f.Files.Migrations), func(m migrate.Migration) bool {
+		return slices.Contains(reverted, m.Name)
+	})
+	restored := f.Files
+	restored.Migrations = slices.Concat(f.Files.Migrations, removed)
+
+	missingAnyway := f.Status.CompareOtherFiles(restored).MissingFromFolder
+	return ops.Filter(f.Status.MissingFromFolder, func(name string) bool {
+		return !slices.Contains(missingAnyway, name)
+	})
 }
 
 func (f Facts) getReleasedID() string {
