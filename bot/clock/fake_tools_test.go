@@ -137,6 +137,8 @@ func (fakeTools) ResumableRewindProviders() map[string]restorepoint.ResumableSer
 
 func (fakeTools) DropExpiredUndoTables(context.Context, string, time.Time) error { return nil }
 
+func (fakeTools) RepairUndoTables(context.Context, string) (int, error) { return 0, nil }
+
 func (fakeTools) CheckLosses(context.Context, postgres.Status, bool) ([]problem.Problem, error) {
 	return nil, nil
 }

@@ -82,9 +82,8 @@ func (s *Scheduler) needsTimer(t Task) bool {
 
 // RunTimers runs the tasks that ticks cannot start, until ctx ends. Every instance calls it.
 func (s *Scheduler) RunTimers(ctx context.Context) {
-	all := (&tick{Scheduler: s}).listTasks()
 	byInterval := map[time.Duration][]Task{}
-	for _, t := range ops.Filter(all, s.needsTimer) {
+	for _, t := range s.listTimerTasks() {
 		byInterval[t.Interval] = append(byInterval[t.Interval], t)
 	}
 

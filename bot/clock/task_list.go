@@ -50,7 +50,15 @@ type tick struct {
 	openMigrations openMigrations
 }
 
-// listTasks returns all background tasks. Those that need a timer run in no tick, so they may use only the Scheduler.
+// listTimerTasks returns the tasks that no tick starts.
+func (s *Scheduler) listTimerTasks() []Task {
+	return slices.Concat(
+		ops.Filter((&tick{Scheduler: s}).listTasks(), s.needsTimer),
+		ops.Map(s.Databases, s.newUndoRepairTask),
+	)
+}
+
+// listTasks returns the regular tasks. Those that need a timer run in no tick, so they may use only the Scheduler.
 func (t *tick) listTasks() []Task {
 	return slices.Concat(
 		t.listDatabaseTasks(),

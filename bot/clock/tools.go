@@ -65,7 +65,8 @@ type CopyTools interface {
 	ResumableRewindProviders() map[string]restorepoint.ResumableService
 }
 
-// UndoTableTools drops the tables that changes of rows have left in a database.
+// UndoTableTools maintains the tables that changes of rows have left in a database.
 type UndoTableTools interface {
 	DropExpiredUndoTables(ctx context.Context, database string, now time.Time) error
+	RepairUndoTables(ctx context.Context, database string) (repaired int, err error)
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgerrcode"
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/dbbot/dbbot/ops"
@@ -156,13 +157,28 @@ func (s Service) FindLosses(
 
 // DropExpiredUndoTables drops the tables with old rows that are kept for a week, so that people can undo a change.
 func (s Service) DropExpiredUndoTables(ctx context.Context, database string, now time.Time) error {
-	o := s.ConnectionOptions(database, approval.Request{})
-	conn, err := connect.Open(ctx, connect.Options{URL: o.URL, DisplayName: database, URLSetting: o.Setting, Application: "dbbot"})
+	conn, err := s.connectForUndoTables(ctx, database)
 	if err != nil {
 		return err
 	}
 	defer connect.Close(conn)
 	return tablerows.DropExpiredUndoTables(ctx, conn, now)
+}
+
+// RepairUndoTables keeps the undo tables of older versions from breaking pg_dump. It returns how many it has repaired.
+func (s Service) RepairUndoTables(ctx context.Context, database string) (int, error) {
+	conn, err := s.connectForUndoTables(ctx, database)
+	if err != nil {
+		return 0, err
+	}
+	defer connect.Close(conn)
+	return tablerows.RepairUndoTables(ctx, conn)
+}
+
+func (s Service) connectForUndoTables(ctx context.Context, database string) (*pgx.Conn, error) {
+	o := s.ConnectionOptions(database, approval.Request{})
+	options := connect.Options{URL: o.URL, DisplayName: database, URLSetting: o.Setting, Application: "dbbot"}
+	return connect.Open(ctx, options)
 }
 
 // RunSteps runs the steps of an approved plan, under the locks of dbbot and of the migration tool.

@@ -86,7 +86,8 @@ func (u UndoTable) ReadSeriesChanges(ctx context.Context, tx *pgx.Conn) ([]Chang
 // addToSeriesSQL merges the whole rows of a request into those of its series. A value can change several times. Then its oldest state
 // is restored, unless somebody else has changed it in between.
 const addToSeriesSQL = `CREATE TABLE IF NOT EXISTS %[1]s (LIKE %[2]s INCLUDING ALL, changes int NOT NULL DEFAULT 1);
-	INSERT INTO %[1]s AS kept (relation, key, was, became) SELECT relation, key, was, became FROM %[2]s ORDER BY n
+	INSERT INTO %[1]s AS kept (n, relation, key, was, became) OVERRIDING SYSTEM VALUE
+	SELECT n + (SELECT coalesce(max(n), 0) FROM %[1]s), relation, key, was, became FROM %[2]s ORDER BY n
 	ON CONFLICT (relation, key) DO UPDATE SET became = excluded.became, changes = kept.changes + 1,
 		was = CASE WHEN kept.became IS NOT DISTINCT FROM excluded.was THEN kept.was ELSE excluded.was || (
 			SELECT coalesce(pg_catalog.jsonb_object_agg(c.key, c.value), '{}') FROM pg_catalog.jsonb_each(kept.was) c
@@ -127,6 +128,9 @@ func (u UndoTable) RunInSeries(series UndoTable, limits SeriesLimits, statements
 		if err := series.checkOneKeyPerRow(ctx, c); err != nil {
 			return err
 		}
-		return series.checkAndGrantReading(ctx, c, limits.Tables, maxUndoBytes)
+		if err := series.checkSize(ctx, tx, maxUndoBytes); err != nil {
+			return err
+		}
+		return series.setReaders(ctx, tx, ops.Map(changed, func(t ChangedTable) string { return t.Table }))
 	}
 }

@@ -58,12 +58,15 @@ type InsertedRows struct {
 	Rows  int64
 }
 
-const undoColumnsSQL = `n bigint GENERATED ALWAYS AS IDENTITY, relation text NOT NULL, key jsonb NOT NULL,
-	was jsonb, became jsonb`
+const undoColumnsSQL = "relation text NOT NULL, key jsonb NOT NULL, was jsonb, became jsonb"
 
 // createWorkTableSQL creates the undo table for the time of the change. If dbbot writes a row itself, kind says how.
-const createWorkTableSQL = "CREATE UNLOGGED TABLE %[1]s (" + undoColumnsSQL + ", kind int);" +
+const createWorkTableSQL = "CREATE UNLOGGED TABLE %[1]s " +
+	"(n bigint GENERATED ALWAYS AS IDENTITY, " + undoColumnsSQL + ", kind int);" +
 	"CREATE INDEX ON %[1]s (relation, n)"
+
+// createUndoTableSQL creates the undo table that stays. undo_readers.go explains why it has no identity.
+const createUndoTableSQL = "CREATE TABLE %s (n bigint NOT NULL, " + undoColumnsSQL + ")"
 
 // addKeySQL returns a statement that adds the primary key. That is faster for a table that has its rows already.
 func (u UndoTable) addKeySQL() string {
@@ -144,7 +147,7 @@ func (u UndoTable) keepDifferences(ctx context.Context, c *catalog, maxBytes int
 	wholeRows := pgx.Identifier{undoSchema, wholeRowsName}.Sanitize()
 	err = connect.ExecScript(ctx, c.conn,
 		fmt.Sprintf("ALTER TABLE %s RENAME TO %s", u, wholeRowsName),
-		fmt.Sprintf("CREATE TABLE %s (%s)", u, undoColumnsSQL))
+		fmt.Sprintf(createUndoTableSQL, u))
 	if err != nil {
 		return err
 	}
@@ -158,12 +161,19 @@ func (u UndoTable) keepDifferences(ctx context.Context, c *catalog, maxBytes int
 	if err := connect.ExecScript(ctx, c.conn, "DROP TABLE "+wholeRows, u.addKeySQL()); err != nil {
 		return err
 	}
-	return u.checkAndGrantReading(ctx, c, ops.Map(tables, func(t *table) string { return t.Name }), maxBytes)
+	if err := u.checkSize(ctx, c.conn, maxBytes); err != nil {
+		return err
+	}
+	return u.setReaders(ctx, c.conn, ops.Map(tables, func(t *table) string { return t.Name }))
+}
+
+func (u UndoTable) listTableNames(ctx context.Context, tx *pgx.Conn) ([]string, error) {
+	return queryTexts(ctx, tx, "SELECT relation FROM "+u.String()+" GROUP BY relation ORDER BY min(n)")
 }
 
 // listTables returns the tables that have saved rows.
 func (u UndoTable) listTables(ctx context.Context, c *catalog) (tables []*table, _ error) {
-	names, err := queryTexts(ctx, c.conn, "SELECT relation FROM "+u.String()+" GROUP BY relation ORDER BY min(n)")
+	names, err := u.listTableNames(ctx, c.conn)
 	if err != nil {
 		return nil, err
 	}
@@ -188,8 +198,7 @@ func (u UndoTable) keepDifferencesOfTable(ctx context.Context, tx *pgx.Conn, t *
 		return err
 	}
 
-	const keepSQL = `INSERT INTO %s OVERRIDING SYSTEM VALUE
-		SELECT n, $1, key, was - $2::text[], became - $2::text[] FROM %s`
+	const keepSQL = "INSERT INTO %s SELECT n, $1, key, was - $2::text[], became - $2::text[] FROM %s"
 	_, err = byLookups.exec(ctx, tx, fmt.Sprintf(keepSQL, u, rowsSQL), t.Name, append([]string{}, omitted...))
 	return err
 }
@@ -243,27 +252,16 @@ func (u UndoTable) checkOneKeyPerRow(ctx context.Context, c *catalog) error {
 	return nil
 }
 
-// checkAndGrantReading returns an error if the saved rows are too large. Roles that may read all of the tables may then
-// read the saved rows too, because otherwise their backups would fail.
-func (u UndoTable) checkAndGrantReading(ctx context.Context, c *catalog, tables []string, maxBytes int64) error {
+// checkSize returns an *ops.Error if the saved rows are too large.
+func (u UndoTable) checkSize(ctx context.Context, tx *pgx.Conn, maxBytes int64) error {
 	var bytes int64
-	var readers *string
-	const sizeAndReadersSQL = `SELECT pg_catalog.pg_total_relation_size($1::regclass),
-		(SELECT string_agg(CASE grantee WHEN 0 THEN 'PUBLIC' ELSE quote_ident(pg_get_userbyid(grantee)) END, ', ')
-		FROM (SELECT a.grantee FROM pg_class c, aclexplode(c.relacl) a WHERE c.oid = ANY ($2::regclass[]) AND a.privilege_type = 'SELECT'
-			AND (NOT c.relrowsecurity OR a.grantee IN (SELECT oid FROM pg_roles WHERE rolbypassrls))
-			GROUP BY a.grantee HAVING count(DISTINCT c.oid) = cardinality($2)) may)`
-	err := c.conn.QueryRow(ctx, sizeAndReadersSQL, u.String(), tables).Scan(&bytes, &readers)
-	if err == nil && bytes > maxBytes {
-		err = &ops.Error{
-			Message: fmt.Sprintf("The rows are larger than %s, the most that dbbot can undo. Nothing was changed.", ops.Bytes(maxBytes)),
-			Hint:    "Change fewer rows at a time.",
-		}
+	err := tx.QueryRow(ctx, "SELECT pg_catalog.pg_total_relation_size($1::regclass)", u.String()).Scan(&bytes)
+	if err != nil || bytes <= maxBytes {
+		return err
 	}
-	if err == nil && readers != nil {
-		_, err = c.conn.Exec(ctx, "GRANT SELECT ON "+u.String()+" TO "+*readers)
-	}
-	return err
+
+	const message = "The rows are larger than %s, the most that dbbot can undo. Nothing was changed."
+	return &ops.Error{Message: fmt.Sprintf(message, ops.Bytes(maxBytes)), Hint: "Change fewer rows at a time."}
 }
 
 // TxFunc runs in a transaction that its caller begins and ends.
@@ -276,20 +274,43 @@ func StoreResult[T any](result *T, read func(context.Context, *pgx.Conn) (T, err
 	}
 }
 
+// undoTablesSQL selects the tables of the schema $1 that look like undo tables, and that the role may alter.
+const undoTablesSQL = `SELECT c.relname::text
+	FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
+	WHERE n.nspname = $1 AND c.relname ~ '^kept_\d+_[0-9a-f]+$' AND pg_catalog.pg_has_role(c.relowner, 'USAGE')`
+
+// listUndoTables returns the undo tables that meet a condition on c, their row in pg_class.
+func listUndoTables(ctx context.Context, tx *pgx.Conn, conditionSQL string) (tables []UndoTable, _ error) {
+	names, err := queryTexts(ctx, tx, undoTablesSQL+" AND "+conditionSQL, undoSchema)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, name := range names {
+		var request, requestedAt int64
+		_, err := fmt.Sscanf(name, undoTablePrefix+"%d_%x", &request, &requestedAt)
+		u := UndoTable{Request: request, RequestedAt: time.UnixMicro(requestedAt)}
+		if err == nil && u.tableName() == name {
+			tables = append(tables, u)
+		}
+	}
+	return tables, nil
+}
+
 // DropExpiredUndoTables drops the undo tables that are older than UndoTTL.
 func DropExpiredUndoTables(ctx context.Context, tx *pgx.Conn, now time.Time) error {
-	names, err := queryTexts(ctx, tx, `SELECT c.relname::text FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
-		WHERE n.nspname = $1 AND c.relname ~ '^kept_\d+_[0-9a-f]+$' AND pg_catalog.pg_has_role(c.relowner, 'USAGE')`, undoSchema)
-	for _, name := range names {
-		var k UndoTable
-		var requestedAt int64
-		_, err := fmt.Sscanf(name, undoTablePrefix+"%d_%x", &k.Request, &requestedAt)
-		if err != nil || now.Sub(time.UnixMicro(requestedAt)) < UndoTTL {
+	tables, err := listUndoTables(ctx, tx, "true")
+	if err != nil {
+		return err
+	}
+
+	for _, u := range tables {
+		if now.Sub(u.RequestedAt) < UndoTTL {
 			continue
 		}
-		if _, err := tx.Exec(ctx, "DROP TABLE "+pgx.Identifier{undoSchema, name}.Sanitize()); err != nil {
+		if _, err := tx.Exec(ctx, "DROP TABLE "+u.String()); err != nil {
 			return err
 		}
 	}
-	return err
+	return nil
 }

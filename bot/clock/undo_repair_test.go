@@ -1,0 +1,62 @@
+package clock
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
+)
+
+// repairRecorder has the databases whose undo tables were repaired.
+type repairRecorder struct {
+	UndoTableTools
+	databases []string
+}
+
+func (r *repairRecorder) RepairUndoTables(_ context.Context, database string) (int, error) {
+	r.databases = append(r.databases, database)
+	return 1, nil
+}
+
+func TestUndoRepairConnectsOnlyIfRowsMayHaveChanged(t *testing.T) {
+	t.Parallel()
+	migration := approval.Request{Command: "migrate up"}
+	for name, test := range map[string]struct {
+		requests []approval.Request
+		want     []string
+	}{
+		"no requests":          {nil, nil},
+		"a migration":          {[]approval.Request{migration}, nil},
+		"a row fix":            {[]approval.Request{migration, {Command: command.RunInfo.Path}}, []string{"orders"}},
+		"more than are listed": {slices.Repeat([]approval.Request{migration}, 200), []string{"orders"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := newSchedulerFixture(t)
+			recorder := &repairRecorder{}
+			n.UndoTables = recorder
+			n.Options.StateDB = func() (StateDB, error) { return &finishedRequestStore{requests: test.requests}, nil }
+
+			if err := n.newUndoRepairTask(Database{Name: "orders"}).Run(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			if !slices.Equal(recorder.databases, test.want) {
+				t.Errorf("got repairs of %q, want %q", recorder.databases, test.want)
+			}
+		})
+	}
+}
+
+func TestUndoRepairWaitsForTheStateDatabase(t *testing.T) {
+	t.Parallel()
+	n := newSchedulerFixture(t)
+	n.Options.StateDB = func() (StateDB, error) { return nil, ops.ErrUnavailable }
+
+	err := n.newUndoRepairTask(Database{Name: "orders"}).Run(t.Context())
+	if !errors.Is(err, errSkipped) {
+		t.Errorf("got %v, want a skipped run, which is repeated", err)
+	}
+}
