@@ -48,7 +48,7 @@ func (r rowChangePlan) outcomeView(request approval.Request, result *tablerows.C
 		view.AddSection(kept)
 	}
 
-	addSections(&view, r.missedFilesSection())
+	addSections(&view, r.missedFilesSection(), r.omittedValuesSection())
 	if result == nil {
 		addSections(&view, unsavedTriggersSection(request))
 	} else {

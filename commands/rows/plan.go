@@ -41,6 +41,8 @@ type rowChangePlan struct {
 	UndoTable      tablerows.UndoTable `json:"of,omitzero"`   // has the old rows of the earlier request
 	IncludeChanged bool                `json:"all,omitempty"` // also restore rows that somebody has changed since; also for a copy
 
+	OmittedColumns []tablerows.OmittedColumn `json:"omitted,omitempty"` // dropped since the earlier request
+
 	CopyName  string   `json:"copy,omitempty"`
 	Table     string   `json:"table,omitempty"`   // empty for all tables
 	Columns   []string `json:"columns,omitempty"` // empty for whole rows
@@ -74,6 +76,9 @@ func rowApprovalCovers(approvedPlan, newPlan rowChangePlan) bool {
 	mayFit := newPlan.IsUpperLimit || newPlan.RowCount <= maxApprovedRows(approvedPlan.RowCount)
 	fits := mayFit && len(findNewSideTables(approvedPlan, newPlan)) == 0
 	newPlan.RowCount, newPlan.RelatedTables, newPlan.IsUpperLimit = approvedPlan.RowCount, approvedPlan.RelatedTables, approvedPlan.IsUpperLimit
+	if !omitsMoreValues(approvedPlan, newPlan) {
+		newPlan.OmittedColumns = approvedPlan.OmittedColumns
+	}
 	return fits && reflect.DeepEqual(newPlan, approvedPlan)
 }
 
@@ -88,6 +93,8 @@ func describeRowDifference(was, is rowChangePlan) string {
 		return "This may also change rows of " + answer.JoinNames(ops.Map(newTables, formatTableName)) + ". The approved plan does not include that."
 	case !is.IsUpperLimit && is.RowCount > maxApprovedRows(was.RowCount):
 		return fmt.Sprintf("This now affects %s. At the approval it was %d.", ops.FormatCount(int(is.RowCount), "row"), was.RowCount)
+	case omitsMoreValues(was, is):
+		return "Undo would now omit more values of dropped columns than the approved plan says."
 	case !slices.Equal(was.MissedFiles, is.MissedFiles):
 		return "The rows have now missed other migrations than the approved plan says."
 	case !slices.Equal(was.MovedColumns, is.MovedColumns):

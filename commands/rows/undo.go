@@ -43,6 +43,7 @@ func (t Tools) planUndo(ctx context.Context, plan rowChangePlan) (planned comman
 
 	plan.RowCount, plan.Triggers = preview.TotalRows(), preview.TriggerEffect
 	plan.RelatedTables = namesOfReferencingTables(preview.ReferencingTables)
+	plan.OmittedColumns = listOmittedColumns(preview)
 	if plan.RowCount == 0 {
 		return planned, nothingToUndoError(request, preview)
 	}
@@ -53,6 +54,8 @@ func nothingToUndoError(request approval.Request, preview tablerows.UndoPreview)
 	switch {
 	case len(preview.Skipped) > 0:
 		return nothingRestorableError(preview.Skipped)
+	case len(preview.ChangedSince) == 0 && len(listOmittedColumns(preview)) > 0:
+		return onlyDroppedColumnsError(listOmittedColumns(preview))
 	case len(preview.ChangedSince) == 0 && len(preview.DeletedSince) > 0:
 		return &ops.Error{
 			Message: describeDeletedSince(preview.DeletedSince).String() + " There is nothing else to undo.",
@@ -87,6 +90,7 @@ func (r rowChangePlan) undoView(request approval.Request, preview tablerows.Undo
 	}
 	view.Short = answer.NewShort(ops.OK, "Undo "+request.ID.String()+": "+change+formatTablesInTitle(tables))
 
+	addSections(&view, changedColumnsSection(preview.ColumnChanges))
 	addSections(&view, r.changedSinceSection(preview.LaterChanges), unsavedTriggersSection(request))
 	addWriteEffects(&view, preview.WritePreview)
 

@@ -93,6 +93,26 @@ const addToSeriesSQL = `CREATE TABLE IF NOT EXISTS %[1]s (LIKE %[2]s INCLUDING A
 			SELECT coalesce(pg_catalog.jsonb_object_agg(c.key, c.value), '{}') FROM pg_catalog.jsonb_each(kept.was) c
 			WHERE kept.became -> c.key = excluded.was -> c.key) END`
 
+func (u UndoTable) addToSeries(ctx context.Context, c *catalog, series UndoTable) error {
+	hasEarlierRows, err := series.exists(ctx, c.conn)
+	if err != nil {
+		return err
+	}
+	tables, err := u.listTables(ctx, c)
+	if err != nil {
+		return err
+	}
+
+	_, err = c.conn.Exec(ctx, fmt.Sprintf(addToSeriesSQL, series, u), pgx.QueryExecModeSimpleProtocol)
+	if err != nil {
+		return err
+	}
+	if hasEarlierRows {
+		return series.extendLayout(ctx, c.conn, tables)
+	}
+	return series.recordLayout(ctx, c.conn, tables)
+}
+
 // RunInSeries is SaveRowsThenRunStatements, and then adds the rows to the undo table of the series. So people can undo the whole series,
 // and its rows are counted in the transaction that changes them. The TxFunc returns an error if the series then exceeds its limits, or
 // if something has changed that dbbot could not restore.
@@ -112,8 +132,8 @@ func (u UndoTable) RunInSeries(series UndoTable, limits SeriesLimits, statements
 			}
 		}
 
-		_, err = tx.Exec(ctx, fmt.Sprintf(addToSeriesSQL, series, u), pgx.QueryExecModeSimpleProtocol)
-		if err != nil {
+		c := newCatalog(tx, MaxRows)
+		if err := u.addToSeries(ctx, c, series); err != nil {
 			return err
 		}
 		changed, err := series.ReadSeriesChanges(ctx, tx)
@@ -124,7 +144,6 @@ func (u UndoTable) RunInSeries(series UndoTable, limits SeriesLimits, statements
 			return err
 		}
 
-		c := newCatalog(tx, MaxRows)
 		if err := series.checkOneKeyPerRow(ctx, c); err != nil {
 			return err
 		}

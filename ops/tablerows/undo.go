@@ -6,13 +6,12 @@ import (
 	"slices"
 
 	"github.com/jackc/pgx/v5"
-
-	"github.com/dbbot/dbbot/ops"
 )
 
 type UndoPreview struct {
 	WritePreview
 	LaterChanges
+	ColumnChanges []ColumnChanges // of each table with saved rows
 }
 
 // LaterChanges is what somebody has done with the values of a request since. Changes of other columns are not among them.
@@ -25,15 +24,27 @@ type LaterChanges struct {
 // PreviewUndo returns a function that says what UndoChanges would do with the rows of this request.
 func (u UndoTable) PreviewUndo(includeChangedSince bool) func(context.Context, *pgx.Conn) (UndoPreview, error) {
 	return withComparisonTimeout(func(ctx context.Context, c *catalog) (preview UndoPreview, err error) {
-		wanted, later, err := u.findRowsToRestore(ctx, c, includeChangedSince)
+		tables, later, err := u.findRowsToRestore(ctx, c, includeChangedSince)
 		if err != nil {
 			return preview, err
 		}
-		plan, err := planWrite(ctx, c, wanted)
+		plan, err := planWrite(ctx, c, listWantedRows(tables))
 		if err != nil {
 			return preview, err
 		}
-		return UndoPreview{plan.preview, later}, nil
+
+		preview = UndoPreview{WritePreview: plan.preview, LaterChanges: later}
+		for _, saved := range tables {
+			if err := saved.checkRequiredColumns(); err != nil {
+				return preview, err
+			}
+			changes, err := u.describeColumnChanges(ctx, c.conn, saved)
+			if err != nil {
+				return preview, err
+			}
+			preview.ColumnChanges = append(preview.ColumnChanges, changes)
+		}
+		return preview, nil
 	})
 }
 
@@ -41,29 +52,29 @@ func (u UndoTable) PreviewUndo(includeChangedSince bool) func(context.Context, *
 // includeChangedSince is set. It saves the rows first, so it can be undone too.
 func (u UndoTable) UndoChanges(earlier UndoTable, includeChangedSince bool, maxRows int64, result *ChangeResult) TxFunc {
 	return u.recordChange(result, func(ctx context.Context, c *catalog) error {
-		wanted, _, err := earlier.findRowsToRestore(ctx, c, includeChangedSince)
+		tables, _, err := earlier.findRowsToRestore(ctx, c, includeChangedSince)
 		if err != nil {
 			return err
 		}
-		return u.writeRows(ctx, c, wanted, maxRows, result)
+		return u.writeRows(ctx, c, listWantedRows(tables), maxRows, result)
 	})
 }
 
 // findRowsToRestore returns the saved rows that differ from the current ones.
 func (u UndoTable) findRowsToRestore(
 	ctx context.Context, c *catalog, includeChangedSince bool,
-) (wanted []*wantedRows, later LaterChanges, err error) {
-	wanted, err = u.readSavedTables(ctx, c)
+) (tables []savedRows, later LaterChanges, err error) {
+	tables, err = u.readSavedTables(ctx, c)
 	if err != nil {
 		return nil, later, err
 	}
 
-	for _, rows := range wanted {
+	for _, rows := range tables {
 		if err := u.compareSavedRows(ctx, c, rows, includeChangedSince, &later); err != nil {
 			return nil, later, err
 		}
 	}
-	return wanted, later, nil
+	return tables, later, nil
 }
 
 // compareSavedRowsSQL returns the fields of savedRow, for the rows of the table $1 that a request has changed.
@@ -93,7 +104,9 @@ type savedRow struct {
 }
 
 // compareSavedRows chooses the rows and columns of one table that return. No value leaves the server for this.
-func (u UndoTable) compareSavedRows(ctx context.Context, c *catalog, rows *wantedRows, includeChangedSince bool, later *LaterChanges) error {
+func (u UndoTable) compareSavedRows(
+	ctx context.Context, c *catalog, rows savedRows, includeChangedSince bool, later *LaterChanges,
+) error {
 	t := rows.table
 	changed, deleted := ChangedTable{Table: t.Name}, ChangedTable{Table: t.Name}
 	mayExistSQL, err := t.buildMayExistSQL(ctx, c.conn)
@@ -101,7 +114,7 @@ func (u UndoTable) compareSavedRows(ctx context.Context, c *catalog, rows *wante
 		return err
 	}
 	sql := fmt.Sprintf(compareSavedRowsSQL,
-		mayExistSQL, t.objectSQL("t", rows.columns), t.Name, t.hasKeySQL(), c.lockSQL(), u)
+		mayExistSQL, t.objectSQL("t", rows.columns), t.Name, t.hasKeySQL(), c.lockSQL(), rows.withLiveNamesSQL)
 
 	var r savedRow
 	fields := r.address.scanTargets(&r.existedBefore, &r.existedAfter, &r.existsNow,
@@ -149,83 +162,4 @@ func (u UndoTable) compareSavedRows(ctx context.Context, c *catalog, rows *wante
 		later.DeletedSince = append(later.DeletedSince, deleted)
 	}
 	return err
-}
-
-// savedTablesSQL lists the tables of an undo table, with the columns of their saved keys and rows.
-const savedTablesSQL = `SELECT relation, ARRAY(SELECT jsonb_object_keys(key)), ARRAY(SELECT jsonb_object_keys(coalesce(was, became)))
-	FROM %s WHERE n IN (SELECT min(n) FROM %[1]s WHERE coalesce(was, became) IS NOT NULL GROUP BY relation) ORDER BY n`
-
-// readSavedTables returns the tables that have saved rows, without groups. It returns an *ops.Error if the rows no
-// longer fit a table.
-func (u UndoTable) readSavedTables(ctx context.Context, c *catalog) (wanted []*wantedRows, err error) {
-	exists, err := u.exists(ctx, c.conn)
-	if err != nil {
-		return nil, err
-	}
-	if !exists {
-		return nil, &ops.Error{
-			Message: fmt.Sprintf("No rows of #%d are kept. dbbot keeps them for a week.", u.Request),
-			Hint:    "A backup may have them: /db backup list.",
-		}
-	}
-
-	type savedTable struct {
-		Name                string
-		KeyColumns, Columns []string
-	}
-	found, _ := c.conn.Query(ctx, fmt.Sprintf(savedTablesSQL, u))
-	savedTables, err := pgx.CollectRows(found, pgx.RowToStructByPos[savedTable])
-	if err != nil {
-		return nil, err
-	}
-
-	for _, saved := range savedTables {
-		t, err := c.findExistingTable(ctx, saved.Name)
-		if err != nil {
-			return nil, err
-		}
-
-		if err := u.checkRowsFit(ctx, c.conn, t, saved.KeyColumns, saved.Columns); err != nil {
-			return nil, err
-		}
-
-		columns := ops.Filter(saved.Columns, func(name string) bool { return slices.Contains(t.writableColumns(), name) })
-		wanted = append(wanted, &wantedRows{table: t, columns: columns, source: u.asSourceFor(c.conn, t)})
-	}
-	return wanted, nil
-}
-
-// checkRowsFit returns an *ops.Error if the table has another key now, or lacks a column whose old values must return.
-func (u UndoTable) checkRowsFit(ctx context.Context, tx *pgx.Conn, t *table, savedKey, savedColumns []string) error {
-	hint := "The saved rows are in " + u.String() + ", as JSON."
-	if !haveSameNames(t.KeyColumns, savedKey) {
-		return &ops.Error{Message: ops.PrintableName(t.Name) + " no longer has the key of the saved rows.", Hint: hint}
-	}
-
-	const isNeededSQL = "SELECT EXISTS (SELECT FROM %s WHERE relation = $1 AND was IS NOT NULL AND was -> $2::text IS DISTINCT FROM became -> $2::text)"
-	for _, dropped := range withoutNames(savedColumns, t.writableColumns()) {
-		isNeeded := false
-		if err := tx.QueryRow(ctx, fmt.Sprintf(isNeededSQL, u), t.Name, dropped).Scan(&isNeeded); err != nil {
-			return err
-		}
-		if isNeeded {
-			return &ops.Error{Message: ops.PrintableName(t.Name) + " no longer has all columns of the saved rows.", Hint: hint}
-		}
-	}
-	return nil
-}
-
-// asSourceFor returns the values that the saved rows of a table had before the change.
-func (u UndoTable) asSourceFor(tx *pgx.Conn, t *table) rowSource {
-	return rowSource{
-		conn:      tx,
-		name:      u.String(),
-		hasKeySQL: "t.relation = " + ops.QuoteLiteral(t.Name) + " AND t.key = k.key",
-		valueSQL: func(column string) string {
-			if slices.Contains(t.KeyColumns, column) {
-				return "(t.key ->> " + ops.QuoteLiteral(column) + ")"
-			}
-			return "(t.was ->> " + ops.QuoteLiteral(column) + ")"
-		},
-	}
 }

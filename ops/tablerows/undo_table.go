@@ -164,6 +164,9 @@ func (u UndoTable) keepDifferences(ctx context.Context, c *catalog, maxBytes int
 	if err := u.checkSize(ctx, c.conn, maxBytes); err != nil {
 		return err
 	}
+	if err := u.recordLayout(ctx, c.conn, tables); err != nil {
+		return err
+	}
 	return u.setReaders(ctx, c.conn, ops.Map(tables, func(t *table) string { return t.Name }))
 }
 
