@@ -42,6 +42,7 @@ require (
 	go.yaml.in/yaml/v4 v4.0.0 // the configuration file: unknown fields and all faults with their lines
 	golang.org/x/crypto v0.62.0 // tests: an SSH server that deploy keys open
 	golang.org/x/image v0.49.0 // tests: letters that are the same on every machine
+	golang.org/x/net v0.65.0 // the two spellings of an international domain in a link
 	golang.org/x/oauth2 v0.38.0 // backups in Google Cloud Storage: every way of logging in that Google's own tools have
 	golang.org/x/sync v0.25.0 // errgroup and singleflight
 	golang.org/x/sys v0.51.0
@@ -107,6 +108,5 @@ require (
 	go.opentelemetry.io/otel/trace v1.46.0 // indirect
 	go.uber.org/atomic v1.12.0 // indirect
 	go.yaml.in/yaml/v3 v3.0.6 // indirect
-	golang.org/x/net v0.65.0 // indirect
 	gopkg.in/tomb.v1 v1.0.0-20141024135613-dd632973f1e7 // indirect
 )

@@ -249,8 +249,8 @@ func IsPathWord(word string) bool {
 // quoteDoubler doubles quotes of any shape.
 var quoteDoubler = strings.NewReplacer(`"`, `""`, "“", `"“`, "”", `"”`, "„", `"„`, "‟", `"‟`, "«", `"«`, "»", `"»`)
 
-// markupEscaper escapes what the parser would read as one of Slack's entities or links.
-var markupEscaper = strings.NewReplacer("&", "&amp;", "<http", "&lt;http", "<mailto:", "&lt;mailto:", "<tel:", "&lt;tel:")
+// markupEscaper escapes what the parser would read as one of Slack's entities, links or mentions.
+var markupEscaper = strings.NewReplacer("&", "&amp;", "<", "&lt;")
 
 // QuoteText quotes a text for a line that goes directly to the parser. For text that people read, use QuoteArg.
 func QuoteText(text string) string { return addQuotes(markupEscaper.Replace(text)) }

@@ -23,17 +23,18 @@ func (c CommandSet) ParseLine(line string) (command.BoundCall, error) {
 		return command.BoundCall{}, tooLongError(length)
 	}
 
-	line = slackLinkPattern.ReplaceAllString(line, "$1$2")
+	markupErr := c.checkMarkupInSQL(line)
+	line = replaceLinks(line, slackLink.visibleText)
+	if markupErr != nil {
+		return command.BoundCall{}, warnOfSecret(markupErr, script.Redact(line) != line)
+	}
+
 	if typed := c.findTypedStatement(line); typed.sql != "" && c.indexOf(cmp.Or(typed.verb, command.ExplainInfo.Path)) >= 0 {
 		bound, err := c.bindTypedStatement(typed)
 		return bound, warnOfSecret(err, script.Redact(typed.sql) != typed.sql)
 	}
 	return c.parseSentence(quoteRowSelection(line))
 }
-
-// slackLinkPattern matches the links that Slack makes of words that look like an address: public.events arrives as
-// <http://public.events|public.events>.
-var slackLinkPattern = lazyregexp.New(`<(?:https?://|mailto:|tel:)[^<>|]*\|([^<>]+)>|<((?:https?://|mailto:|tel:)[^<>|]*)>`)
 
 // parseSentence parses a line without a statement.
 func (c CommandSet) parseSentence(line string) (command.BoundCall, error) {
