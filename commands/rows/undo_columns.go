@@ -1,8 +1,8 @@
 package rows
 
 import (
+	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
@@ -75,8 +75,12 @@ func (r rowChangePlan) omittedValuesSection() *answer.Section {
 }
 
 func onlyDroppedColumnsError(omitted []tablerows.OmittedColumn) error {
+	columns := joinWithAnd(ops.Map(omitted, func(column tablerows.OmittedColumn) answer.Text {
+		return answer.Textf("%v of %v", answer.LiteralName(column.Name), tableNameSpan(column.Table))
+	}))
 	return &ops.Error{
-		Message: "There is nothing to undo in the remaining columns.",
-		Hint:    strings.Join(answer.FormatTexts(ops.Map(omitted, describeOmittedColumn)), " "),
+		Message: fmt.Sprintf("There is nothing to undo, because the %s %s %s dropped.",
+			ops.Plural(len(omitted), "column", "columns"), columns.String(), ops.Plural(len(omitted), "was", "were")),
+		Hint: "The other columns have no values to restore.",
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/tablerows"
 )
 
@@ -97,5 +98,14 @@ func TestApprovalOfUndoCoversOnlyTheOmissionsOnItsCard(t *testing.T) {
 				t.Errorf("got the difference %q", got)
 			}
 		})
+	}
+}
+
+func TestUndoOfOnlyADroppedColumnDoesNotCallTheRowsUnchanged(t *testing.T) {
+	preview := tablerows.UndoPreview{ColumnChanges: []tablerows.ColumnChanges{{Omitted: omitNotes(1)}}}
+
+	const want = "There is nothing to undo, because the column note of orders was dropped."
+	if got := ops.ErrorMessage(nothingToUndoError(approval.Request{ID: 7}, preview), ""); got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -34,7 +34,7 @@ func (u UndoTable) readLayout(ctx context.Context, tx *pgx.Conn) (savedLayout, e
 		coalesce(pg_catalog.obj_description($1::regclass, 'pg_class'), '')`
 	var oid int64
 	var comment string
-	if err := tx.QueryRow(ctx, layoutSQL, u.String()).Scan(&oid, &comment); err != nil {
+	if err := tx.QueryRow(ctx, connect.MarkOwnQuery(layoutSQL), u.String()).Scan(&oid, &comment); err != nil {
 		return savedLayout{}, err
 	}
 

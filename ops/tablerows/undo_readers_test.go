@@ -145,7 +145,8 @@ func TestReadingSavedRowsEndsWithTheMembership(t *testing.T) {
 	reader := d.newDumpRole("GRANT SELECT ON notes TO :group")
 	d.run("DELETE FROM notes")
 
-	group := d.readText("SELECT roleid::regrole::text FROM pg_auth_members WHERE member = '" + reader.name + "'::regrole")
+	const groupSQL = "SELECT roleid::regrole::text FROM pg_auth_members WHERE member = '%s'::regrole"
+	group := d.readText(fmt.Sprintf(groupSQL, reader.name))
 	clustertest.Exec(t, d.adminURL, "REVOKE "+group+" FROM "+reader.name)
 
 	if d.canRead(reader, d.last) {
