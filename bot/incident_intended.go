@@ -90,7 +90,7 @@ func (i *incidentPress) acceptIntendedLoss() error {
 	}
 
 	return losses.Records.Update(i.ctx, i.stateDB, i.intended.Database, func(record *losses.Record, _ time.Time) {
-		record.Accept(i.intended.Kind)
+		record.Accept(i.intended)
 	})
 }
 

@@ -3,6 +3,7 @@ package clock
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/dbbot/dbbot/commands/losses"
 	"github.com/dbbot/dbbot/ops"
@@ -33,16 +34,42 @@ func (t *tick) checkLosses(ctx context.Context, d Database) error {
 	}
 
 	results, err := t.Losses.CheckLosses(ctx, status, d.Watches(problem.DataWiped))
-	return errors.Join(err, t.reportResults(ctx, results...))
+	if len(results) == 0 { // nothing was read, so no loss has ended
+		return err
+	}
+
+	return errors.Join(err, t.reportLosses(ctx, d.Name, results))
 }
 
-// reportResults does not lock the alarms for a healthy database, because all databases report at the same time.
+// reportLosses also closes the losses of data that a check no longer lists.
+func (t *tick) reportLosses(ctx context.Context, database string, results []problem.Problem) error {
+	alarms, err := t.state.ReadAlarmState(ctx)
+	if err != nil {
+		return err
+	}
+
+	for _, open := range alarms.ListWipes(database) {
+		if !slices.ContainsFunc(results, open.IsSame) {
+			ended := problem.DataWiped.AbsentFrom(database)
+			ended.LossFoundAt = open.LossFoundAt
+			results = append(results, ended)
+		}
+	}
+
+	return t.reportChanges(ctx, alarms, results)
+}
+
 func (t *tick) reportResults(ctx context.Context, results ...problem.Problem) error {
 	alarms, err := t.state.ReadAlarmState(ctx)
 	if err != nil {
 		return err
 	}
 
+	return t.reportChanges(ctx, alarms, results)
+}
+
+// reportChanges does not lock the alarms for a healthy database, because all databases report at the same time.
+func (t *tick) reportChanges(ctx context.Context, alarms alarm.State, results []problem.Problem) error {
 	results = ops.Filter(results, func(result problem.Problem) bool {
 		_, wasOpen := alarms.FindProblem(result.Database, result.Kind)
 		return wasOpen || result.IsOpen()

@@ -28,7 +28,7 @@ func TestWipedDatabaseGetsNoOfferUntilThatIsAccepted(t *testing.T) {
 			t.Errorf("%s: messages = %q, want no offer", name, messages)
 		}
 
-		record.Accept(problem.DataWiped)
+		record.Accept(problem.DataWiped.AbsentFrom("orders"))
 		testkit.FailOnError(t, losses.Records.Write(t.Context(), n.fakeStateDB, "orders", record))
 		if messages := n.advanceAndTick(t, minute); !strings.Contains(messages, "Merged") {
 			t.Errorf("%s: messages = %q, want the offer", name, messages)

@@ -18,7 +18,7 @@ import (
 // WithoutDetails returns an observation that only says what kind of problem there is, and whom to ask for more.
 func WithoutDetails(o problem.Problem) problem.Problem {
 	status := "/db status " + command.QuoteArg(o.Database)
-	short := problem.Problem{Database: o.Database, Kind: o.Kind}
+	short := problem.Problem{Database: o.Database, Kind: o.Kind, LossFoundAt: o.LossFoundAt}
 	if o.Summary != "" {
 		short.Summary = "Problem with " + o.Database + ": " + strings.ToLower(o.Kind.Definition().Name)
 		short.Fix = "It is private, so only people who may read it get details: " + status

@@ -28,7 +28,7 @@ type Tools struct {
 }
 
 // CheckLosses compares a database with its record, and updates that. If only a part cannot be read, it returns the
-// problems together with the error.
+// problems together with the error. Each open loss of data is a problem of its own, and those that it omits are over.
 func (t Tools) CheckLosses(ctx context.Context, status postgres.Status, watchesData bool) ([]problem.Problem, error) {
 	database := status.Target.Database
 	if status.Server.Fault != nil {
@@ -62,8 +62,10 @@ func (t Tools) CheckLosses(ctx context.Context, status postgres.Status, watchesD
 		contentsErr = nil
 	}
 
-	wipe := t.describeWipe(ctx, database, next.Contents.Wipe)
-	results := []problem.Problem{wipe, describeRoles(database, next.Roles)}
+	results := ops.Map(next.Contents.ListWipes(), func(wipe loss.Wipe) problem.Problem {
+		return t.describeWipe(ctx, database, wipe)
+	})
+	results = append(results, describeRoles(database, next.Roles))
 	return results, errors.Join(contentsErr, rolesErr)
 }
 
@@ -79,7 +81,7 @@ func (t Tools) compareContents(
 		now.History = &history
 	}
 
-	now.Estimates, err = t.estimateRows(ctx, database, earlier.Tables)
+	now.Estimates, err = t.estimateRows(ctx, database, earlier.ListTables())
 	if err != nil {
 		return earlier, err
 	}
@@ -99,7 +101,7 @@ func (t Tools) compareContents(
 	}
 
 	next := earlier.Compare(now)
-	if err != nil && next.Wipe == nil {
+	if err != nil && !next.HasWipeFoundAt(at) {
 		return earlier, err
 	}
 

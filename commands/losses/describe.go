@@ -22,11 +22,9 @@ const (
 	maxTableRunes  = 140 // enough for a quoted name with its schema
 )
 
-func (t Tools) describeWipe(ctx context.Context, database string, wipe *loss.Wipe) problem.Problem {
+func (t Tools) describeWipe(ctx context.Context, database string, wipe loss.Wipe) problem.Problem {
 	p := problem.DataWiped.AbsentFrom(database)
-	if wipe == nil {
-		return p
-	}
+	p.LossFoundAt = wipe.FoundAt
 
 	var facts []string
 	if len(wipe.Tables) > 0 {

@@ -20,11 +20,11 @@ type Record struct {
 	Roles    []checks.KnownRole `json:"roles,omitempty"`
 }
 
-// Accept makes the next check take the present state as the good one.
-func (r *Record) Accept(kind problem.Kind) {
-	switch kind {
+// Accept makes the next check take what this problem has lost as intended.
+func (r *Record) Accept(intended problem.Problem) {
+	switch intended.Kind {
 	case problem.DataWiped:
-		r.Contents = loss.Contents{}
+		r.Contents = r.Contents.Accept(intended.LossFoundAt)
 	case problem.PrivilegeLost:
 		r.Roles = slices.Clone(r.Roles)
 		for i, role := range r.Roles {

@@ -12,7 +12,7 @@ import (
 type WantedPoint = wantedPoint
 
 func (t Tools) StateBeforeLossSection(ctx context.Context, wanted wantedPoint) answer.Section {
-	return t.stateBeforeLossSection(ctx, wanted)
+	return t.stateBeforeLossSection(ctx, wantedState{wantedPoint: wanted})
 }
 
 func (t Tools) CommandSet() parse.CommandSet {

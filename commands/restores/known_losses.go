@@ -8,18 +8,58 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 // storeTimeout limits the wait for the backup store, because an answer also works without its losses.
 const storeTimeout = 20 * time.Second
 
-// findLastGoodTime returns the present time unless dbbot has noticed that the database was wiped.
-func (t Tools) findLastGoodTime(ctx context.Context, target ops.Target) time.Time {
-	wipe, isWiped := command.FindWipe(ctx, t.Alarms, target)
-	if !isWiped {
-		return time.Now()
+// findLastGoodTime returns the last time that has the data of a loss. stored is newest first.
+func findLastGoodTime(stored []backup.Backup, wipe problem.Problem) time.Time {
+	if !wipe.LossFoundAt.IsZero() {
+		stored = ops.Filter(stored, func(b backup.Backup) bool { return b.Started.Before(wipe.LossFoundAt) })
 	}
-	return backup.FindLastTimeWithRows(t.tryListBackups(ctx, target.Database), wipe.Since, wipe.EmptiedTables)
+	return backup.FindLastTimeWithRows(stored, wipe.Since, wipe.EmptiedTables)
+}
+
+// listWantedStates returns what to look for: the typed time, else the time before each open loss, else the present.
+func (t Tools) listWantedStates(ctx context.Context, target ops.Target, typedPoint string) []wantedState {
+	if typedPoint != "" {
+		return []wantedState{{wantedPoint: wantedPoint{target, typedPoint}}}
+	}
+
+	newState := func(at time.Time) wantedState {
+		return wantedState{wantedPoint: wantedPoint{target, at.UTC().Format(time.RFC3339Nano)}}
+	}
+	wipes := command.ListWipes(ctx, t.Alarms, target)
+	if len(wipes) == 0 {
+		return []wantedState{newState(time.Now())}
+	}
+
+	stored := t.tryListBackups(ctx, target.Database)
+	return ops.Map(wipes, func(wipe problem.Problem) wantedState {
+		state := newState(findLastGoodTime(stored, wipe))
+		if len(wipes) > 1 {
+			state.lostData = nameLostData(wipe)
+		}
+		return state
+	})
+}
+
+// wantedState is a moment whose data people may want back.
+type wantedState struct {
+	wantedPoint
+	lostData string // names one of several open losses; otherwise empty
+}
+
+const maxNamedLostTables = 3
+
+func nameLostData(wipe problem.Problem) string {
+	names := ops.Map(wipe.EmptiedTables, command.FormatQuotedName)
+	if len(names) == 0 {
+		return "the migration history"
+	}
+	return ops.JoinNames(ops.Map(names[:min(len(names), maxNamedLostTables)], ops.PrintableName), len(names))
 }
 
 // listNamedTables returns the tables that the person has chosen for a copy, and those of alarms about a later loss.
@@ -35,9 +75,10 @@ func (t Tools) listNamedTables(ctx context.Context, p rewindPlan) (names []strin
 		}
 	}
 
-	wipe, isWiped := command.FindWipe(ctx, t.Alarms, ops.Target{Database: p.Alias})
-	if isWiped && !p.Point.At.After(backup.FindLastTimeWithRows(stored, wipe.Since, wipe.EmptiedTables)) {
-		names = append(names, wipe.EmptiedTables...)
+	for _, wipe := range command.ListWipes(ctx, t.Alarms, ops.Target{Database: p.Alias}) {
+		if !p.Point.At.After(findLastGoodTime(stored, wipe)) {
+			names = append(names, wipe.EmptiedTables...)
+		}
 	}
 	return names
 }

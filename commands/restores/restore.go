@@ -43,15 +43,15 @@ func StateBeforeLossCommand(t Tools) command.Command {
 				view.Lead = append(answer.PlainText("If one of the changes below has lost the rows, press its Undo. "), view.Lead...)
 				view.AddSections(changes...)
 			}
-			states := ops.MapParallel(targets, func(target ops.Target) *answer.Section {
-				point := wanted.TypedPoint
-				if point == "" {
-					point = t.findLastGoodTime(ctx, target).UTC().Format(time.RFC3339Nano)
-				}
-				return new(t.stateBeforeLossSection(ctx, wantedPoint{target, point}))
+			wantedStates := slices.Concat(ops.MapParallel(targets, func(target ops.Target) []wantedState {
+				return t.listWantedStates(ctx, target, wanted.TypedPoint)
+			})...)
+			states := ops.MapParallel(wantedStates, func(state wantedState) *answer.Section {
+				return new(t.stateBeforeLossSection(ctx, state))
 			})
 			view.AddSections(states...)
-			view.Short = t.stateBeforeLossShort(targets, states, changes)
+			stateTargets := ops.Map(wantedStates, func(state wantedState) ops.Target { return state.Target })
+			view.Short = t.stateBeforeLossShort(stateTargets, states, changes)
 			return view, nil
 		},
 	})
@@ -100,7 +100,7 @@ const maxTimeUncertainty = 15 * time.Minute
 
 // stateBeforeLossSection finds the newest state of a database from before a loss. It prefers a backup of dbbot, because rows can
 // be copied back from there, and otherwise takes a moment at the provider. If neither is old enough, it shows the oldest backup.
-func (t Tools) stateBeforeLossSection(ctx context.Context, wanted wantedPoint) answer.Section {
+func (t Tools) stateBeforeLossSection(ctx context.Context, wanted wantedState) answer.Section {
 	section := answer.Section{ID: "database", Title: answer.ShortName(wanted.Target.Database)}
 	loss, _, err := t.ParseTimeOrLastRelease(ctx, wanted.Target, wanted.TypedPoint)
 	var stored backups.DatabaseBackups
@@ -128,7 +128,11 @@ func (t Tools) stateBeforeLossSection(ctx context.Context, wanted wantedPoint) a
 	section.Summary = answer.Text{{Text: "data from "}, answer.MomentSpan(at)}
 	look := command.RewindLookInfo.Call(point, wanted.Target.Database)
 	section.Buttons = []answer.Button{{Name: command.ViewPastDataButtonName, Style: answer.Primary, Call: look}}
-	t.offerEarlierBackup(ctx, &section, stored, b)
+	if wanted.lostData == "" {
+		t.offerEarlierBackup(ctx, &section, stored, b)
+	} else { // the other losses have their own sections
+		section.Summary = answer.Textf("for the loss of %v, %v", answer.PlainText(wanted.lostData), section.Summary)
+	}
 	section.Lines = append(section.Lines, t.describeRoomForCopy(ctx, wanted.Target, section.Buttons[0])...)
 	return section
 }

@@ -233,6 +233,11 @@ func (e *evaluator) assignToIncident(a Alarm) {
 	}
 
 	e.raised = append(e.raised, a)
+	if e.followsOtherWipe(a) {
+		e.startIncident(a, channel)
+		return
+	}
+
 	hasCause := func(i Incident) bool { return i.Channel == channel && i.hasCauseOf(a) }
 	if open := slices.IndexFunc(e.Open, hasCause); open >= 0 { // people know the cause, so they get no notification
 		e.markIncidentChanged(e.Open[open].ID)
@@ -252,14 +257,7 @@ func (e *evaluator) assignToIncident(a Alarm) {
 		e.reopenIncident(i, a)
 		return
 	}
-	e.LastIncidentID++
-	i := Incident{
-		ID: e.LastIncidentID, Channel: channel, ButtonToken: e.NewToken(), BeganAt: e.now, MessageUpdatedAt: e.now,
-		Alarms: []Alarm{a},
-	}
-	i.restartNotifications(e.now)
-	e.Open = append(e.Open, i)
-	e.updateKinds[e.LastIncidentID] = IncidentBegan
+	e.startIncident(a, channel)
 }
 
 // addToIncident notifies people again if the alarm is more urgent than what they know.

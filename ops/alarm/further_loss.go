@@ -18,3 +18,23 @@ func (e *evaluator) notifyOfFurtherLoss(open *openAlarm, observation problem.Pro
 	open.incident.restartNotifications(e.now)
 	e.updateKinds[open.incident.ID] = IncidentWorsened
 }
+
+// followsOtherWipe reports whether the alarm is about lost data, and its database has or recently had another such
+// loss. It then needs its own message, because people's answers to the other loss say nothing about this one.
+func (e *evaluator) followsOtherWipe(a Alarm) bool {
+	isOtherWipe := func(b Alarm) bool { return b.Kind == a.Kind && b.Database == a.Database && !a.isSameProblem(b) }
+	hasOtherWipe := func(i Incident) bool { return slices.ContainsFunc(i.Alarms, isOtherWipe) }
+	return a.Kind == problem.DataWiped && slices.ContainsFunc(slices.Concat(e.Open, e.RecentlyEnded), hasOtherWipe)
+}
+
+// startIncident gives an alarm a message of its own.
+func (e *evaluator) startIncident(a Alarm, channel string) {
+	e.LastIncidentID++
+	i := Incident{
+		ID: e.LastIncidentID, Channel: channel, ButtonToken: e.NewToken(), BeganAt: e.now, MessageUpdatedAt: e.now,
+		Alarms: []Alarm{a},
+	}
+	i.restartNotifications(e.now)
+	e.Open = append(e.Open, i)
+	e.updateKinds[e.LastIncidentID] = IncidentBegan
+}

@@ -38,6 +38,13 @@ func (state State) FindProblem(database string, kind problem.Kind) (_ problem.Pr
 	return ops.Find(state.ListProblems(database), func(p problem.Problem) bool { return p.Kind == kind })
 }
 
+// ListWipes returns a database's open losses of data, the newest first.
+func (state State) ListWipes(database string) []problem.Problem {
+	wipes := ops.Filter(state.ListProblems(database), func(p problem.Problem) bool { return p.Kind == problem.DataWiped })
+	slices.SortStableFunc(wipes, func(a, b problem.Problem) int { return b.LossFoundAt.Compare(a.LossFoundAt) })
+	return wipes
+}
+
 // ListFailedTasks returns the tasks of a database whose last run has failed. Redis has a report of its own.
 func (state State) ListFailedTasks(database string) []TaskRecord {
 	return ops.Filter(state.Tasks, func(r TaskRecord) bool {

@@ -3,6 +3,7 @@ package backup
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
@@ -105,11 +106,13 @@ func (e EarlierLoss) IsAmbiguous() bool {
 // FindLastTimeWithRows returns the start of the last backup that is newer than goodAt, and still has the rows of the
 // tables that were emptied afterwards. Without one, it returns goodAt. backups are newest first.
 func FindLastTimeWithRows(backups []Backup, goodAt time.Time, emptied []string) time.Time {
+	emptied = ops.Map(emptied, func(name string) string { return strings.ReplaceAll(name, `"`, "") })
+
 	var previous Backup
 	for _, b := range slices.Backward(backups) {
 		switch {
 		case !b.Started.After(goodAt):
-		case b.IsKeptForLoss():
+		case b.isKeptForLossOf(emptied):
 			return b.Started
 		case previous.ID != "" && b.hasRowsIn(emptied) && len(b.ListLossesSince(previous)) == 0:
 			goodAt = b.Started
@@ -119,6 +122,15 @@ func FindLastTimeWithRows(backups []Backup, goodAt time.Time, emptied []string) 
 		previous = b
 	}
 	return goodAt
+}
+
+// isKeptForLossOf is false for a backup that is kept only for other tables. It may be from after this loss.
+func (b Backup) isKeptForLossOf(tables []string) bool {
+	lost := b.ListOpenLosses()
+	if len(lost) == 0 || len(tables) == 0 {
+		return b.IsKeptForLoss()
+	}
+	return slices.ContainsFunc(lost, func(table LostTable) bool { return slices.Contains(tables, table.Name) })
 }
 
 func (b Backup) hasRowsIn(tables []string) bool {

@@ -25,11 +25,14 @@ type Contents struct {
 	HistoryGoodAt   time.Time        `json:"history_good_at,omitzero"`    // zero if it had no history
 	WasHistoryEmpty bool             `json:"was_history_empty,omitempty"` // at the last check
 
-	Wipe *Wipe `json:"wipe,omitempty"` // nil unless data is missing now
+	// The oldest open loss has its own field, because older versions read only that one. Use ListWipes.
+	Wipe       *Wipe  `json:"wipe,omitempty"` // nil unless data is missing now
+	LaterWipes []Wipe `json:"later_wipes,omitempty"`
 }
 
 // Wipe is a confirmed loss of data.
 type Wipe struct {
+	FoundAt        time.Time `json:"found_at,omitzero"` // identifies the loss; zero if an older version has found it
 	LastGoodAt     time.Time `json:"last_good_at"`
 	HasLostHistory bool      `json:"has_lost_history,omitempty"`
 	Tables         []Table   `json:"tables,omitempty"` // the largest first
@@ -61,17 +64,18 @@ func (r Reading) hasHistory() bool {
 	return len(r.History.Rows) > 0 || r.History.Position() != migrate.Position{}
 }
 
+// missesHistory is false if an open loss includes the history already.
 func (c Contents) missesHistory(now Reading) bool {
 	isSettled := now.History != nil && now.History.Running == nil
 	hadHistory := !c.HistoryGoodAt.IsZero()
-	return hadHistory && isSettled && !now.hasHistory()
+	return hadHistory && isSettled && !now.hasHistory() && !c.hasWipeOfHistory()
 }
 
 // FindSuspicion returns the last good time if something seems to be newly missing.
 func (c Contents) FindSuspicion(now Reading) (since time.Time, isSuspected bool) {
-	suspects := ops.Filter(c.Tables, now.seemsEmptied)
+	suspects := ops.Filter(c.listWatchedTables(), now.seemsEmptied)
 	isMissing := len(suspects) > 0 || c.missesHistory(now)
-	if !isMissing || c.Wipe != nil {
+	if !isMissing {
 		return time.Time{}, false
 	}
 
@@ -80,8 +84,8 @@ func (c Contents) FindSuspicion(now Reading) (since time.Time, isSuspected bool)
 
 // PlanCounts returns the tables that must be read to confirm a loss, each with its limit. Usually there are none.
 func (c Contents) PlanCounts(now Reading) RowsByOID {
-	suspects := ops.Filter(c.Tables, now.seemsEmptied)
-	mayBeWiped := len(suspects) >= minEmptiedTables || c.missesHistory(now)
+	suspects := ops.Filter(c.listWatchedTables(), now.seemsEmptied)
+	mayBeWiped := c.areEnoughForWipe(suspects) || c.missesHistory(now)
 	if !mayBeWiped || now.Approved.Rows {
 		return nil
 	}
@@ -96,24 +100,20 @@ func (c Contents) PlanCounts(now Reading) RowsByOID {
 	return limits
 }
 
-// Compare returns the contents for the next check. Their Wipe stays until the data is back.
+// Compare returns the contents for the next check. Each loss stays open until its own data is back. Meanwhile, all
+// other tables are compared as usual.
 func (c Contents) Compare(now Reading) Contents {
-	if c.Wipe != nil {
-		if !c.Wipe.isRepaired(now) {
-			return c
-		}
-
-		isRepaired := func(table Table) bool { return slices.ContainsFunc(c.Wipe.Tables, table.isSame) }
-		c.Tables = slices.DeleteFunc(slices.Clone(c.Tables), isRepaired)
-	}
+	c.Tables = c.listWatchedTables()
+	c = c.withWipes(ops.Filter(c.ListWipes(), func(w Wipe) bool { return !w.isRepaired(now) }))
 
 	c = c.forgetExplained(now)
-	c.Wipe = c.findWipe(now)
-	if c.Wipe != nil {
-		return c
+	if wipe := c.findWipe(now); wipe != nil {
+		wipe.FoundAt = now.At
+		c = c.withWipes(append(c.ListWipes(), *wipe))
+		c.Tables = c.listWatchedTables()
 	}
 
-	c.Tables = now.updateTables(c.Tables)
+	c.Tables = c.omitStillEmptyTables(now.updateTables(c.Tables))
 	c.WasHistoryEmpty = c.missesHistory(now)
 	if now.hasHistory() {
 		c.Position = now.History.Position()
@@ -122,8 +122,6 @@ func (c Contents) Compare(now Reading) Contents {
 
 	return c
 }
-
-func (t Table) isSame(other Table) bool { return t.OID == other.OID }
 
 // forgetExplained omits what approved changes have removed, and the tables that the team's own tool has dropped.
 func (c Contents) forgetExplained(now Reading) Contents {
@@ -157,7 +155,7 @@ func (c Contents) hasMigrated(now Reading) bool {
 
 func (c Contents) findWipe(now Reading) *Wipe {
 	emptied := ops.Filter(c.Tables, now.isEmptied)
-	hasLostRows := len(emptied) >= minEmptiedTables
+	hasLostRows := c.areEnoughForWipe(emptied)
 
 	hasLostHistory := false
 	if c.missesHistory(now) {

@@ -1,6 +1,7 @@
 package problem
 
 // DataWiped is open from a confirmed loss until the data is back. Its Since is the last good time.
+// A database can have several at once.
 var DataWiped = declare(Definition{
 	Kind:            "wiped",
 	Rank:            25,

@@ -54,7 +54,9 @@ type Problem struct {
 	NewestBackup string   `json:",omitempty"` // empty if no answer helps
 	LostTables   []string `json:",omitempty"`
 
-	EmptiedTables []string `json:",omitempty"` // for the kind DataWiped; with their schemas
+	// These fields are for the kind DataWiped.
+	EmptiedTables []string  `json:",omitempty"` // with their schemas
+	LossFoundAt   time.Time `json:",omitzero"`  // tells the losses of one database apart
 
 	// These fields are for derived kinds, which are not stored.
 	Title string     `json:"-"` // replaces the kind's headline
@@ -81,6 +83,9 @@ func (p Problem) IsOpen() bool { return p.Summary != "" }
 // IsSame reports whether both are about the same problem, whether it is open or not.
 func (p Problem) IsSame(other Problem) bool {
 	if p.Database != other.Database || p.Kind != other.Kind || !p.Task.IsSame(other.Task) {
+		return false
+	}
+	if !p.LossFoundAt.Equal(other.LossFoundAt) {
 		return false
 	}
 	return p.Topic == other.Topic || !p.Kind.Definition().IsPerTopic

@@ -1,0 +1,42 @@
+package alarm
+
+import (
+	"testing"
+	"time"
+
+	"github.com/dbbot/dbbot/ops/problem"
+)
+
+func TestSecondWipeBeginsItsOwnIncident(t *testing.T) {
+	now := time.Date(2026, 11, 22, 12, 0, 0, 0, time.UTC)
+	check := func(state State, observations ...problem.Problem) Evaluation {
+		return state.Evaluate(CheckResult{
+			Observations: observations,
+			IsWatched:    func(string, problem.Kind) bool { return true },
+			ChannelOf:    func(string) string { return "C0ORDERS" },
+			NewToken:     func() string { return "token" },
+		}, now)
+	}
+
+	first := withProblem("shop", problem.DataWiped) // without a time, as an older version has stored it
+	second := first
+	second.LossFoundAt = now
+
+	open := check(State{}, first).State
+	acknowledged, _, _ := open.Acknowledge("token", Response{At: now})
+	snoozed, _, _ := open.Snooze("token", Response{At: now}, time.Hour)
+
+	for name, state := range map[string]State{
+		"open":              open,
+		"acknowledged":      acknowledged,
+		"snoozed":           snoozed,
+		"snoozed and ended": check(snoozed, withoutProblem("shop", problem.DataWiped)).State,
+	} {
+		t.Run(name, func(t *testing.T) {
+			updates := check(state, second).Updates
+			if len(updates) != 1 || updates[0].Kind != IncidentBegan {
+				t.Errorf("updates = %+v, want a new incident", updates)
+			}
+		})
+	}
+}
