@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -109,13 +110,17 @@ func (r RestoreCommand) restoreBackup(ctx context.Context, p *terminal.Process, 
 		return err
 	}
 	defer d.Close()
+
+	direction := d.findDirection(ctx, to)
+	to.OwnerRole = services.BackupDatabase(direction.target).OwnerRole()
+	to.IsOtherDatabase = direction.leadsToOtherDatabase()
 	preview, err := d.PreviewRestore(ctx, d.database.Name, b.ID, to)
 	if err != nil {
 		return terminal.AdaptError(ctx, err)
 	}
 
 	to.MaxRemovedUsers = preview.CountRemovedUsers()
-	isDone, err := r.printPreviewAndConfirm(ctx, p, b, to, preview)
+	isDone, err := r.printPreviewAndConfirm(ctx, p, b, to, preview, direction)
 	if isDone || err != nil {
 		return terminal.AdaptError(ctx, err)
 	}
@@ -123,7 +128,7 @@ func (r RestoreCommand) restoreBackup(ctx context.Context, p *terminal.Process, 
 	report, err := d.Restore(ctx, d.database.Name, b.ID, to, services.NewTerminalOrigin(""), progress.Update)
 	progress.RemoveProgressLine()
 	if err != nil {
-		for _, problem := range report.Problems {
+		for _, problem := range slices.Concat(report.Problems, report.Leftovers) {
 			fmt.Fprintln(p.Stderr, " ", ops.Printable(problem, terminal.MaxLineLength))
 		}
 		return terminal.AdaptError(ctx, err)
@@ -161,6 +166,7 @@ func (r RestoreCommand) openBackup(ctx context.Context, p *terminal.Process, idO
 // is true if somebody only asked for the preview.
 func (r RestoreCommand) printPreviewAndConfirm(
 	ctx context.Context, p *terminal.Process, b backup.Backup, to service.Destination, preview restore.Preview,
+	direction restoreDirection,
 ) (isPreviewOnly bool, err error) {
 	printLine := func(format string, args ...any) { fmt.Fprintf(p.Stderr, format+"\n", args...) }
 	printLine("Backup %s of %s, taken %s UTC, %s", b.ID, ops.Printable(b.Database, terminal.MaxLineLength),
@@ -182,6 +188,9 @@ func (r RestoreCommand) printPreviewAndConfirm(
 		printLine("WARNING: %s", preview.SpaceWarning)
 	}
 	printDataLoss(printLine, preview)
+	for _, warning := range direction.listWarnings(b, preview) {
+		printLine("WARNING: %s", warning)
+	}
 	switch {
 	case len(preview.Faults) > 0:
 		return false, preview.FaultsError()
@@ -268,6 +277,9 @@ func (r RestoreCommand) undoRestore(ctx context.Context, p *terminal.Process, da
 	progress := p.NewProgressPrinter()
 	report, err := restorer.UndoReplacement(ctx, server, retained.Name, progress.Update)
 	progress.RemoveProgressLine()
+	for _, note := range slices.Concat(report.Notes, report.Leftovers) {
+		fmt.Fprintln(p.Stderr, " ", ops.Printable(note, terminal.MaxLineLength))
+	}
 	if err != nil {
 		return terminal.AdaptError(ctx, err)
 	}

@@ -71,6 +71,8 @@ type backupStoreSession struct {
 	*service.Service
 	database service.Database
 	store    backup.Store
+
+	configured []config.Database // all databases of the configuration; none with --store
 }
 
 // databaseOption changes the settings of a database, usually to the values of flags.
@@ -112,6 +114,7 @@ func (b backupStoreFlags) openStore(ctx context.Context, p *terminal.Process, id
 		d.database = services.BackupDatabaseAtProvider(cfg, chosen)
 		usesTemporaryServer = cfg.UsesTemporaryServer()
 		logSettings = cfg.Log
+		d.configured = cfg.Databases
 	}
 	for _, apply := range options {
 		if err := apply(p, &d.database); err != nil {

@@ -51,12 +51,21 @@ const canonicalSettingsSQL = `SET LOCAL search_path = ''; SET LOCAL row_security
 // so they are those of the moment of reading. Read changes settings for the rest of tx (search_path is empty). The caller must set
 // a lock timeout.
 func Read(ctx context.Context, tx pgx.Tx) (backup.Inventory, error) {
-	var inventory backup.Inventory
-	if err := queryJSON(ctx, tx, inventorySQL, &inventory); err != nil {
-		return inventory, fmt.Errorf("reading the catalogue: %w", err)
+	inventory, err := ReadCatalogue(ctx, tx)
+	if err != nil {
+		return inventory, err
 	}
 	if err := readSequenceValues(ctx, tx, inventory.Sequences); err != nil {
 		return inventory, fmt.Errorf("reading the sequences: %w", err)
+	}
+	return inventory, nil
+}
+
+// ReadCatalogue is Read without the values of sequences, so it needs no privileges on the database's objects.
+func ReadCatalogue(ctx context.Context, tx pgx.Tx) (backup.Inventory, error) {
+	var inventory backup.Inventory
+	if err := queryJSON(ctx, tx, inventorySQL, &inventory); err != nil {
+		return inventory, fmt.Errorf("reading the catalogue: %w", err)
 	}
 	return inventory, nil
 }

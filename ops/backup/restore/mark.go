@@ -60,6 +60,15 @@ type Mark struct {
 	IncompleteCount int       `json:"left,omitempty"`    // number of incomplete objects and tables
 	DropAt          time.Time `json:"until,omitzero"`    // when a copy that was made to inspect a backup is dropped
 	IsPartial       bool      `json:"partial,omitempty"` // the copy has the rows of only some tables
+
+	Joined   Memberships `json:"joined,omitzero"` // on a retained database: those that its restore needed
+	CopyName string      `json:"copy,omitempty"`  // on a role: it stays as long as this copy, which dbbot reads through it
+}
+
+// Memberships are the roles that a login has joined for the duration of a restore.
+type Memberships struct {
+	Member string   `json:"member"`
+	Roles  []string `json:"roles"`
 }
 
 type Purpose string

@@ -25,6 +25,9 @@ type Preview struct {
 	CopiedTables     []string // the only tables that get their rows, with their schema; nil: all
 	LacksSpace       bool     // one of Faults says so
 	SpaceWarning     string   // why the restore may not fit; may be empty
+
+	// ReplacesOtherDatabase means that the live database is not the backup's source, and no empty one on a new server.
+	ReplacesOtherDatabase bool `json:"-"`
 }
 
 // CurrentState contains values that change by themselves, so plans are compared without them.

@@ -46,6 +46,11 @@ type Target struct {
 	DropAt       time.Time // when the new database is dropped again; zero: never
 	Tables       []string  // a copy gets the rows of only these tables; nil: of all, or of those with losses if not all fit
 
+	// OwnerRole is the role of migrate_url if the configuration has the database with this name. It may be empty.
+	OwnerRole string
+	// IsOtherDatabase means that the configuration has this database, and the backup is from another one.
+	IsOtherDatabase bool
+
 	// MaxRemovedUsers is the DataLoss.RemovedUsers that people have approved. A restore fails before it removes more.
 	MaxRemovedUsers int64
 

@@ -19,6 +19,9 @@ var defaultAttributes = []string{"NOSUPERUSER", "NOCREATEROLE", "NOCREATEDB", "N
 func parseScript(script string) (roles []role) {
 	indexes := map[string]int{}
 	for _, tokens := range splitStatements(script) {
+		if slices.ContainsFunc(tokens, isTemporaryRole) { // a restore was running during the backup
+			continue
+		}
 		if hasPrefix(tokens, "CREATE", "ROLE") {
 			indexes[tokens[2]] = len(roles)
 			roles = append(roles, role{name: unquoteName(tokens[2])})
@@ -32,6 +35,11 @@ func parseScript(script string) (roles []role) {
 	}
 	return roles
 }
+
+// TemporaryPrefix begins the names of the roles through which restores have their memberships.
+const TemporaryPrefix = "dbbot_membership_"
+
+func isTemporaryRole(name string) bool { return strings.HasPrefix(name, TemporaryPrefix) }
 
 // adaptStatement returns the role that a statement changes, and the statement as another server accepts it.
 func adaptStatement(tokens []string) (subject string, adapted []string) {

@@ -55,6 +55,7 @@ func (s *Service) resolveLiveTarget(
 	}
 	target.Name = live.Database
 	target.ReplacesLive = true
+	target.OwnerRole = config.OwnerRole()
 	return target, live.DatabaseIdentity, nil
 }
 

@@ -33,6 +33,9 @@ type Destination struct {
 
 	FreedBytes      int64 // see restore.Target
 	MaxRemovedUsers int64 // see restore.Target
+
+	OwnerRole       string // see restore.Target
+	IsOtherDatabase bool   // see restore.Target
 }
 
 func (s *Service) PreviewRestore(ctx context.Context, database string, id backup.ID, destination Destination) (restore.Preview, error) {
@@ -165,6 +168,11 @@ func (s *Service) resolveRestoreTarget(ctx context.Context, database string, ori
 		target.ReplacesLive = destination.ReplacesLive
 		target.DropAt, target.Tables = destination.DropAt, destination.Tables
 		target.FreedBytes = destination.FreedBytes
+		target.IsOtherDatabase = destination.IsOtherDatabase
+		target.OwnerRole = destination.OwnerRole
+		if s.databases[database].isLiveName(target.Name) {
+			target.OwnerRole = s.databases[database].OwnerRole()
+		}
 		if target.ReplacesLive && s.isOnlyOnLiveServer(ctx, database, target.Name) {
 			target.URL = s.databases[database].ReplaceURL
 		}

@@ -3,6 +3,7 @@ package dbserver
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -114,9 +115,27 @@ func DropRetainedDatabase(ctx context.Context, t restore.Target, name string) (f
 	defer s.Close()
 	retained, err := s.FindRetainedDatabase(ctx, name)
 	if err == nil {
-		err = ExplainServerError(s.Exec(ctx, createTimeout, scratchdb.DropSQL(retained.Name)))
+		err = s.dropRetainedDatabase(ctx, retained)
+	}
+	if leftover := s.LeaveRoles(ctx, err); leftover != nil {
+		err = errors.Join(leftover, err)
 	}
 	return retained.Bytes, restore.WithContextCause(ctx, err)
+}
+
+func (s *Server) dropRetainedDatabase(ctx context.Context, retained restore.RetainedDatabase) error {
+	if err := s.RejoinRoles(ctx, retained); err != nil {
+		return err
+	}
+	if err := s.Exec(ctx, createTimeout, scratchdb.DropSQL(retained.Name)); err != nil {
+		return ExplainServerError(err)
+	}
+	if retained.DropAt.IsZero() {
+		return nil
+	}
+
+	_, err := s.dropOrphanedRoles(ctx) // the memberships for a copy end with it
+	return err
 }
 
 // FindFreeDatabaseName returns a name that no database has, with at most 63 bytes. wanted must end in a date, which

@@ -2,10 +2,9 @@ package dbserver
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
-
-	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
@@ -15,40 +14,25 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/scratchdb"
 )
 
-// GrantRolesToSelf makes dbbot's role a member of the roles, so that it can give them their objects.
-func (s *Server) GrantRolesToSelf(ctx context.Context, roles []string) error {
-	for _, name := range roles {
-		sql := "GRANT " + connect.QuoteIdent(name) + " TO CURRENT_USER"
-		if s.Major >= 16 {
-			sql += " WITH INHERIT TRUE, SET TRUE"
-		}
-		if err := s.Exec(ctx, QueryTimeout, sql); err != nil {
-			return ExplainServerError(err)
-		}
-	}
-	return nil
-}
-
-// CreateRoles creates roles without login and returns their names. Like scratch databases, they are locked and marked,
-// so that others can remove them if this process dies. UnmarkRoles removes the mark.
+// CreateRoles creates roles without login, joins them and returns their names. Like scratch databases, they are locked
+// and marked, so that others can remove them if this process dies. UnmarkRoles removes the mark.
 func (s *Server) CreateRoles(ctx context.Context, names []string, id backup.ID) (created []string, err error) {
 	mark := s.Target.NewMark(restore.PurposeRole, id)
 	for _, name := range names {
 		if _, err := s.Conn.Exec(ctx, scratchdb.OwnerLockSQL("pg_advisory_lock", name)); err != nil {
 			return created, ExplainServerError(err)
 		}
-		sql := "CREATE ROLE " + connect.QuoteIdent(name) + " NOLOGIN; " +
-			"COMMENT ON ROLE " + connect.QuoteIdent(name) + " IS " + ops.QuoteLiteral(mark.String())
-		if !s.IsSuperuser {
-			// Only a member can give objects to the role.
-			sql += "; GRANT " + connect.QuoteIdent(name) + " TO CURRENT_USER"
-		}
-		if err := s.Exec(ctx, QueryTimeout, sql); err != nil {
+		if err := s.Exec(ctx, QueryTimeout, buildCreateRoleSQL(name, mark)); err != nil {
 			return created, ExplainServerError(err)
 		}
 		created = append(created, name)
 	}
-	return created, nil
+	return created, s.JoinRoles(ctx, created, id)
+}
+
+func buildCreateRoleSQL(name string, mark restore.Mark) string {
+	return "CREATE ROLE " + connect.QuoteIdent(name) + " NOLOGIN; " +
+		"COMMENT ON ROLE " + connect.QuoteIdent(name) + " IS " + ops.QuoteLiteral(mark.String())
 }
 
 // UnmarkRoles removes the mark, so that the roles stay. If that fails, others will try to drop the roles, which
@@ -84,16 +68,36 @@ func (s *Server) DropCreatedRoles(ctx context.Context, report *restore.Report) e
 	return nil
 }
 
-// dropOrphanedRoles drops the roles of orphaned restores. Roles that somebody uses meanwhile stay.
-func (s *Server) dropOrphanedRoles(ctx context.Context) (repairs []string, err error) {
-	const markedRolesSQL = `SELECT rolname::text FROM pg_roles r
-		WHERE shobj_description(oid, 'pg_authid') LIKE '{"dbbot":"role"%' AND NOT rolcanlogin AND `
-	rows, _ := s.Conn.Query(ctx, markedRolesSQL+scratchdb.IsUnlockedSQL("rolname::text"))
-	names, err := pgx.CollectRows(rows, pgx.RowTo[string])
-	for _, name := range names {
+// dropOrphanedRoles drops the roles of orphaned restores, and the temporary roles of deleted copies. Roles that
+// somebody uses meanwhile stay.
+func (s *Server) dropOrphanedRoles(ctx context.Context) (repairs []string, _ error) {
+	const markedRolesSQL = `SELECT rolname::text, comment FROM pg_roles r, shobj_description(oid, 'pg_authid') comment
+		WHERE comment LIKE '{"dbbot":"role"%' AND NOT rolcanlogin AND `
+	rows, _ := s.Conn.Query(ctx, markedRolesSQL+scratchdb.IsUnlockedSQL("rolname::text")) // CollectMap has its error
+	comments, err := connect.CollectMap[string, string](rows)
+	if err != nil || len(comments) == 0 {
+		return nil, ExplainServerError(err)
+	}
+	databases, err := s.readMarks(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, name := range slices.Sorted(maps.Keys(comments)) {
+		mark, _ := restore.ParseMark(comments[name])
+		if isCopyInUse := !databases[mark.CopyName].DropAt.IsZero(); isCopyInUse {
+			continue
+		}
 		if s.Exec(ctx, QueryTimeout, "DROP ROLE "+connect.QuoteIdent(name)) == nil {
-			repairs = append(repairs, "Dropped the role "+ops.PrintableName(name)+" of an interrupted restore.")
+			repairs = append(repairs, describeDroppedRole(name))
 		}
 	}
-	return repairs, ExplainServerError(err)
+	return repairs, nil
+}
+
+func describeDroppedRole(name string) string {
+	if strings.HasPrefix(name, roles.TemporaryPrefix) {
+		return "Ended the role memberships of an earlier restore."
+	}
+	return "Dropped the role " + ops.PrintableName(name) + " of an interrupted restore."
 }

@@ -47,6 +47,9 @@ type Server struct {
 	CanCreateDatabases bool
 	CanCreateRoles     bool
 	IsSupabase         bool
+
+	temporaryRole string   // see membership.go; empty if the session has joined no role
+	joinedRoles   []string // through temporaryRole
 }
 
 // SessionSettings apply to all sessions, whatever role and database have set. The search path prevents that dbbot,

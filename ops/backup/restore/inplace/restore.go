@@ -62,9 +62,6 @@ func Restore(
 	}
 
 	report.Notes = append(report.Notes, plan.LastingNotes...)
-	if err := s.GrantRolesToSelf(ctx, plan.RolesToJoin); err != nil {
-		return err
-	}
 	report.CreatedRoles, err = s.CreateRoles(ctx, plan.MissingRoles, source.Backup.ID)
 	if err == nil {
 		run.wanted, run.wantedProperties = a, plan.Properties

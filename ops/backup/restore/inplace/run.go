@@ -103,6 +103,7 @@ func (r *replacementRun) saveAndReplace(
 	defer connect.Close(r.savedConn)
 
 	mark := retained.Mark
+	mark.Joined = retained.JoinedRoles()
 	err = r.replaceInTransaction(ctx)
 	if err == nil {
 		connect.Close(r.savedConn)

@@ -31,14 +31,12 @@ func IntoScratch(
 		return report.RecordAndExplainDamage(err)
 	}
 	defer a.Close()
+	plan.OwnerChange.ApplyToEntries(a.Entries)
 	plan.Omissions.DetectForeignPublications(a.Entries)
 	if s.IsSupabaseProject(dbserver.DefaultDatabase) && !s.Target.ReplacesLive {
 		plan.Omissions.SupabaseCopy = new(fetch.NewIndex(a.Entries))
 	}
 	report.Notes = append(append(report.Notes, plan.LastingNotes...), RestoreNotes(a, plan.Omissions)...)
-	if err := s.GrantRolesToSelf(ctx, plan.RolesToJoin); err != nil {
-		return err
-	}
 	report.CreatedRoles, err = s.CreateRoles(ctx, plan.MissingRoles, source.Backup.ID)
 	if err != nil {
 		return errors.Join(err, report.AddLeftover("The new roles", s.DropCreatedRoles(ctx, report)))

@@ -117,15 +117,19 @@ func checkCanRenameLive(ctx context.Context, s *dbserver.Server, plan *Plan) err
 	var isOwner, allowsConnections, canEndSessions bool
 	var preparedTransactions, subscriptions int
 	var superuserSessions int
-	var slots []string
-	err := s.Conn.QueryRow(ctx, `SELECT pg_has_role(datdba, 'MEMBER'), datallowconn,
+	var slots, joinedRoles []string
+	if plan.joinsLiveOwner {
+		joinedRoles = plan.RolesToJoin
+	}
+	err := s.Conn.QueryRow(ctx, `SELECT
+		pg_has_role(datdba, 'MEMBER') OR (pg_get_userbyid(datdba) = ANY ($2::text[])) IS TRUE, datallowconn,
 		pg_has_role('pg_signal_backend', 'MEMBER'),
 		(SELECT count(*) FROM pg_prepared_xacts WHERE database = datname),
 		(SELECT count(*) FROM pg_subscription WHERE subdbid = d.oid),
 		(SELECT count(*) FROM pg_stat_activity a JOIN pg_roles r ON r.oid = a.usesysid WHERE a.datid = d.oid
 			AND rolsuper),
 		(SELECT coalesce(array_agg(slot_name::text), '{}') FROM pg_replication_slots WHERE database = datname)
-		FROM pg_database d WHERE datname = $1`, s.Target.Name).
+		FROM pg_database d WHERE datname = $1`, s.Target.Name, joinedRoles).
 		Scan(&isOwner, &allowsConnections, &canEndSessions, &preparedTransactions, &subscriptions, &superuserSessions,
 			&slots)
 	if err != nil {
@@ -173,13 +177,18 @@ func readDataLoss(ctx context.Context, s *dbserver.Server, live *pgx.Conn, b bac
 		if _, err := tx.Exec(ctx, "SET LOCAL lock_timeout = '2s'"); err != nil {
 			return err
 		}
-		contents, err := inventory.Read(ctx, tx)
+		contents, err := inventory.ReadCatalogue(ctx, tx)
 		if err == nil {
 			plan.Properties, err = inventory.ReadDatabaseProperties(ctx, tx)
 		}
 		counted := 0
 		if err == nil {
 			counted, err = inventory.CountOrEstimateRows(ctx, tx, contents.Tables)
+		}
+		for i, table := range contents.Tables {
+			if table.CountError != "" { // a preview joins no owner, so it may lack the privilege
+				contents.Tables[i].Rows = inventory.UnknownRows
+			}
 		}
 		if replaced.IsInPlace {
 			compareApplicationTables(loss, b.Contents, contents, counted, plan.otherSchemas)

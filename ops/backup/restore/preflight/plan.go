@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore"
+	"github.com/dbbot/dbbot/ops/backup/restore/access"
 	"github.com/dbbot/dbbot/ops/backup/restore/dbserver"
 	"github.com/dbbot/dbbot/ops/catalog/ownership"
 )
@@ -24,10 +25,15 @@ type Plan struct {
 	Omissions      Omissions
 	otherSchemas   []string // those that a restore in place leaves as they are
 	foreignOwners  []string // owners that dbbot's role is not a member of
-	RolesToJoin    []string // owners that dbbot's role will make itself a member of
+	RolesToJoin    []string // owners that dbbot's role joins for the duration of the restore
 	LastingNotes   []string // those of Notes that still apply after the restore
 	databaseExists bool     // on the server, under the name of the target
 	createDBFault  string   // the one of Faults that says that the role cannot create databases; may be empty
+
+	OwnerChange access.OwnerChange
+	// joinsLiveOwner means that dbbot's role may join the live database's owner if that is among RolesToJoin. On a new
+	// server, an earlier restore has given the database to that role.
+	joinsLiveOwner bool
 }
 
 func (p *Plan) addFault(format string, args ...any) {
@@ -46,7 +52,19 @@ func (p *Plan) addNote(format string, args ...any) {
 }
 
 func PlanRestore(ctx context.Context, s *dbserver.Server, source restore.Source) (Plan, error) {
+	other, err := planOtherDatabase(ctx, s, source.Backup)
+	if err != nil {
+		return Plan{}, err
+	}
+	source.Backup = other.ownerChange.ApplyToBackup(source.Backup)
+
 	plan, err := previewWithoutExtensionsOrReplacement(ctx, s, source)
+	plan.OwnerChange = other.ownerChange
+	plan.ReplacesOtherDatabase = other.isUnrelated
+	plan.joinsLiveOwner = s.SystemID != source.Backup.Server.SystemID && other.ownerChange.IsZero()
+	for _, note := range other.notes {
+		plan.addLastingNote("%s", note)
+	}
 	if !s.RestoresInPlace() {
 		plan.addExtensionNotes()
 	}
@@ -164,13 +182,6 @@ func (p *Plan) addExtensionNotes() {
 	}
 }
 
-// foreignOwnersSQL returns the roles in $1 that dbbot's role is not a member of: first those that it cannot join, then
-// those that it can.
-const foreignOwnersSQL = `SELECT coalesce(array_agg(rolname::text ORDER BY rolname) FILTER (WHERE NOT may), '{}'),
-	coalesce(array_agg(rolname::text ORDER BY rolname) FILTER (WHERE may), '{}')
-	FROM (SELECT rolname, pg_has_role(oid, 'MEMBER WITH ADMIN OPTION') OR $3 AND NOT rolsuper AS may
-		FROM pg_roles WHERE rolname = ANY ($1) AND NOT pg_has_role(oid, $2)) r`
-
 // checkRoles checks that all roles of the backup exist or can be created, and that dbbot's role can give objects to
 // their owners.
 func checkRoles(ctx context.Context, s *dbserver.Server, b backup.Backup, plan *Plan) error {
@@ -184,20 +195,15 @@ func checkRoles(ctx context.Context, s *dbserver.Server, b backup.Backup, plan *
 	if owners == nil {
 		owners = b.Roles
 	}
-	canJoinAll := s.CanCreateRoles && s.Major < 16
-	err := s.Conn.QueryRow(ctx, foreignOwnersSQL, owners, s.RequiredMembership(), canJoinAll).
-		Scan(&plan.foreignOwners, &plan.RolesToJoin)
+	var err error
+	plan.foreignOwners, plan.RolesToJoin, err = s.FindMissingMemberships(ctx, owners)
 	if err != nil || s.IsSuperuser {
-		plan.foreignOwners, plan.RolesToJoin = nil, nil
-		return dbserver.ExplainServerError(err)
+		return err
 	}
-	plan.foreignOwners = append(plan.foreignOwners, ops.Filter(plan.RolesToJoin, ownership.IsProviderRole)...)
-	plan.RolesToJoin = slices.DeleteFunc(plan.RolesToJoin, ownership.IsProviderRole)
-	if len(plan.RolesToJoin) > 0 {
-		roles := ops.RedactedExcerpt(strings.Join(plan.RolesToJoin, ", "))
-		plan.addLastingNote("%s becomes a member of %s, to restore the owners of objects.", ops.PrintableName(s.Role),
-			roles)
-	}
+	plan.Omissions.foreignRoles = slices.DeleteFunc(plan.Omissions.foreignRoles, func(role string) bool {
+		return slices.Contains(plan.RolesToJoin, role)
+	})
+	addMembershipNotes(ctx, s, owners, plan)
 	if len(plan.foreignOwners) > 0 {
 		plan.FallbackOwner = s.Role
 		owners := ops.RedactedExcerpt(strings.Join(plan.foreignOwners, ", "))
@@ -210,6 +216,26 @@ func checkRoles(ctx context.Context, s *dbserver.Server, b backup.Backup, plan *
 		}
 	}
 	return nil
+}
+
+// addMembershipNotes says which owners dbbot's role joins, and what it cannot do when those memberships have ended.
+func addMembershipNotes(ctx context.Context, s *dbserver.Server, owners []string, plan *Plan) {
+	role := ops.PrintableName(s.Role)
+	period := "only during the restore"
+	if s.Target.IsCopy() {
+		period = "until the copy is deleted"
+	}
+	if len(plan.RolesToJoin) > 0 {
+		plan.addLastingNote("%s is a member of %s %s, to restore the owners of objects.",
+			role, restore.JoinNames(plan.RolesToJoin), period)
+	}
+
+	newOwners := ops.Filter(plan.MissingRoles, func(name string) bool { return slices.Contains(owners, name) })
+	if len(newOwners) > 0 && s.CanCreateRoles && !s.Target.IsCopy() {
+		plan.addLastingNote("After the restore, %s cannot use the objects of %s. "+
+			"If your application or migrations log in as %[1]s, run: %[3]s.",
+			role, restore.JoinNames(newOwners), formatGrantToSelf(ctx, s, newOwners))
+	}
 }
 
 func formatGrantToSelf(ctx context.Context, s *dbserver.Server, roles []string) string {

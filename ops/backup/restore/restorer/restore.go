@@ -48,11 +48,28 @@ func UndoReplacement(
 		return report, restore.WithContextCause(ctx, err)
 	}
 	s.Target.Name = retained.LiveName
-	if err := undoReplacement(ctx, s, retained, &report, progress); err != nil {
+	err = s.RejoinRoles(ctx, retained)
+	if err == nil {
+		err = undoReplacement(ctx, s, retained, &report, progress)
+	}
+	leaveRoles(ctx, s, err, &report)
+	if err != nil {
 		return report, restore.WithContextCause(ctx, err)
 	}
 	report.Took = time.Since(started)
 	return report, nil
+}
+
+// leaveRoles ends the memberships of a run. If that fails, the run keeps its result, and the report says what to do.
+func leaveRoles(ctx context.Context, s *dbserver.Server, runErr error, report *restore.Report) {
+	leftover := s.LeaveRoles(ctx, runErr)
+	switch {
+	case leftover == nil:
+	case runErr == nil:
+		report.Notes = append(report.Notes, leftover.Message+" "+leftover.Hint)
+	default:
+		report.Leftovers = append(report.Leftovers, leftover.Message+" "+leftover.Hint)
+	}
 }
 
 func undoReplacement(
@@ -131,6 +148,17 @@ func Restore(
 	if err != nil {
 		return r, err
 	}
+
+	defer func() {
+		if err != nil || !t.IsCopy() { // dbbot reads a copy until it deletes it, and ends the memberships then
+			leaveRoles(ctx, server, err, &r)
+		}
+	}()
+	if err := server.JoinRoles(ctx, plan.RolesToJoin, s.Backup.ID); err != nil {
+		return r, err
+	}
+
+	s.Backup = plan.OwnerChange.ApplyToBackup(s.Backup)
 	switch {
 	case server.RestoresInPlace():
 		err = inplace.Restore(ctx, server, s, plan, &r, progress)

@@ -1,0 +1,110 @@
+package access
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/archive"
+	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
+)
+
+// OwnerChange gives the objects of some roles of a backup to the owner of the database that the backup replaces, with
+// their privileges and default privileges. Its zero value changes nothing.
+type OwnerChange struct {
+	OldOwners      []string
+	NewOwner       string
+	QuotedNewOwner string // as PostgreSQL writes it
+
+	// The restored database gets this owner and these privileges.
+	DatabaseOwner      string
+	DatabasePrivileges []string
+}
+
+func (c OwnerChange) IsZero() bool { return len(c.OldOwners) == 0 }
+
+func (c OwnerChange) replaceRole(role string) string {
+	if slices.Contains(c.OldOwners, role) {
+		return c.NewOwner
+	}
+	return role
+}
+
+// ApplyToBackup returns the manifest with which the restored database is compared. The old owners stay among its
+// roles, because policies may name them.
+func (c OwnerChange) ApplyToBackup(b backup.Backup) backup.Backup {
+	if c.IsZero() {
+		return b
+	}
+
+	b.Owner = c.DatabaseOwner
+	b.Privileges = c.DatabasePrivileges
+	b.Owners = slices.Compact(slices.Sorted(slices.Values(ops.Map(b.Owners, c.replaceRole))))
+	b.RoleSettings = replaceRoleKeys(c, b.RoleSettings)
+	b.Contents.ObjectAccess = ops.Map(b.Contents.ObjectAccess, c.applyToObject)
+	return b
+}
+
+func (c OwnerChange) applyToObject(object backup.ObjectAccess) backup.ObjectAccess {
+	if slices.Contains(c.OldOwners, object.Owner) { // the privileges of an owner include those that it was granted
+		isMerged := func(role, _ string) bool { return role != object.Owner && c.replaceRole(role) == c.NewOwner }
+		object.Privileges = maps.Clone(object.Privileges)
+		maps.DeleteFunc(object.Privileges, isMerged)
+	}
+
+	object.Owner = c.replaceRole(object.Owner)
+	object.DefaultsOf = c.replaceRolesInSQL(object.DefaultsOf)
+	object.Privileges = replaceRoleKeys(c, object.Privileges)
+	object.GrantOptions = replaceRoleKeys(c, object.GrantOptions)
+	return object
+}
+
+func replaceRoleKeys[V any](c OwnerChange, byRole map[string]V) map[string]V {
+	replaced := maps.Clone(byRole)
+	for _, old := range c.OldOwners {
+		if value, exists := replaced[old]; exists {
+			delete(replaced, old)
+			replaced[c.NewOwner] = value
+		}
+	}
+	return replaced
+}
+
+// ApplyToEntries changes the table of contents of an archive.
+func (c OwnerChange) ApplyToEntries(entries []*archive.Entry) {
+	if c.IsZero() {
+		return
+	}
+
+	for _, e := range entries {
+		e.Owner = c.replaceRole(e.Owner)
+		if e.Kind == "ACL" || e.Kind == "DEFAULT ACL" {
+			e.CreateSQL = c.replaceRolesInSQL(e.CreateSQL)
+		}
+	}
+}
+
+// roleKeywords come before the name of a role in pg_dump's statements about privileges.
+var roleKeywords = []string{"TO", "FROM", "ROLE", "AUTHORIZATION"}
+
+func (c OwnerChange) replaceRolesInSQL(sql string) string {
+	var replaced strings.Builder
+	previous := ""
+	for sql != "" {
+		kind, length := ops.NextSQLToken(sql)
+		token := sql[:length]
+		sql = sql[length:]
+
+		isOldOwner := func(role string) bool { return token == role || token == connect.QuoteIdent(role) }
+		if slices.Contains(roleKeywords, previous) && slices.ContainsFunc(c.OldOwners, isOldOwner) {
+			token = c.QuotedNewOwner
+		}
+		if kind != ops.SQLBlank {
+			previous = token
+		}
+		replaced.WriteString(token)
+	}
+	return replaced.String()
+}
