@@ -111,9 +111,9 @@ func (r RestoreCommand) restoreBackup(ctx context.Context, p *terminal.Process, 
 	}
 	defer d.Close()
 
-	direction := d.findDirection(ctx, to)
+	direction := r.findDirection(ctx, p, d, b, to)
 	to.OwnerRole = services.BackupDatabase(direction.target).OwnerRole()
-	to.IsOtherDatabase = direction.leadsToOtherDatabase()
+	to.IsOtherDatabase = direction.leadsToOtherDatabase
 	preview, err := d.PreviewRestore(ctx, d.database.Name, b.ID, to)
 	if err != nil {
 		return terminal.AdaptError(ctx, err)

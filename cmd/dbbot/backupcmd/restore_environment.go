@@ -16,42 +16,54 @@ import (
 )
 
 // restoreDirection has the configured databases from which and to which a restore leads. Each is zero if the
-// configuration lacks it, as with --store.
+// configuration lacks it.
 type restoreDirection struct {
-	source, target config.Database
+	source, target       config.Database
+	leadsToOtherDatabase bool
 }
 
-// findDirection finds the configured database that a restore would replace or create.
-func (bss *backupStoreSession) findDirection(ctx context.Context, to service.Destination) restoreDirection {
-	var direction restoreDirection
-	for _, d := range bss.configured {
-		if d.Name == bss.database.Name {
-			direction.source = d
-		}
+// findDirection also reads the configuration with --store, to warn of another environment. A restore must work without
+// one, so a missing or faulty file only leaves the direction unknown.
+func (r RestoreCommand) findDirection(
+	ctx context.Context, p *terminal.Process, session *backupStoreSession, b backup.Backup, to service.Destination,
+) restoreDirection {
+	cfg, err := config.Load(r.Config, p.Env, config.Need{})
+	if err != nil {
+		return restoreDirection{}
+	}
 
-		isFound := direction.target.Name != "" && direction.target.Name == bss.database.Name
-		if !isFound && bss.IsDestination(ctx, bss.database.Name, to, services.BackupDatabase(d)) {
+	matches := ops.MapParallel(cfg.Databases, func(d config.Database) bool {
+		return session.IsDestination(ctx, session.database.Name, to, services.BackupDatabase(d))
+	})
+	direction := restoreDirection{source: cfg.Database(cmp.Or(session.database.Name, b.Database))}
+	for i, d := range cfg.Databases {
+		isBetter := direction.target.Name == "" || d.Name == direction.source.Name
+		if matches[i] && isBetter {
 			direction.target = d
 		}
+	}
+
+	switch {
+	case direction.target.Name == "":
+	case direction.source.Name != "":
+		direction.leadsToOtherDatabase = direction.target.Name != direction.source.Name
+	default: // the backup may be from the same database under another name
+		direction.leadsToOtherDatabase = b.Environment != "" && b.Environment != direction.target.Environment
 	}
 	return direction
 }
 
-func (d restoreDirection) leadsToOtherDatabase() bool {
-	return d.target.Name != "" && d.target.Name != d.source.Name
-}
-
 // listWarnings names both sides and the personal data, unless the backup returns to its own database.
 func (d restoreDirection) listWarnings(b backup.Backup, preview restore.Preview) []string {
-	isUnknown := d.target.Name == "" && preview.ReplacesOtherDatabase
-	if !d.leadsToOtherDatabase() && !isUnknown {
+	isOwnDatabase := d.target.Name != "" && d.target.Name == d.source.Name
+	if isOwnDatabase || (!d.leadsToOtherDatabase && !preview.ReplacesOtherDatabase) {
 		return nil
 	}
 
 	source := describeDatabase(b.Database, cmp.Or(b.Environment, d.source.Environment))
 	name := ops.PrintableName(preview.Name)
 	target := name + ", which is not the database of this backup. dbbot does not know its environment"
-	if !isUnknown {
+	if d.target.Name != "" {
 		target = describeDatabase(d.target.Name, d.target.Environment)
 	}
 
@@ -61,15 +73,19 @@ func (d restoreDirection) listWarnings(b backup.Backup, preview restore.Preview)
 	}
 
 	personalData := "Everybody who can read " + name + " can then read all personal data in the backup."
-	if exposed := d.listExposedColumns(); len(exposed) > 0 {
-		personalData += " " + ops.PrintableName(d.source.Name) + " hides these columns from queries, but " + name +
-			" does not: " + ops.Printable(strings.Join(exposed, ", "), terminal.MaxLineLength) + "."
+	if len(d.source.Hide) > 0 {
+		personalData += " That includes the hidden columns " + joinColumns(d.source.Hide) + "."
+	}
+	exposed := ops.Filter(d.source.Hide, func(column string) bool { return !slices.Contains(d.target.Hide, column) })
+	if len(exposed) > 0 && d.target.Name != "" {
+		personalData += " To keep them out of /db query, add " + joinColumns(exposed) + " to the setting hide of " +
+			ops.PrintableName(d.target.Name) + "."
 	}
 	return append(warnings, personalData)
 }
 
-func (d restoreDirection) listExposedColumns() []string {
-	return ops.Filter(d.source.Hide, func(column string) bool { return !slices.Contains(d.target.Hide, column) })
+func joinColumns(columns []string) string {
+	return ops.Printable(strings.Join(columns, ", "), terminal.MaxLineLength)
 }
 
 func describeDatabase(name, environment string) string {

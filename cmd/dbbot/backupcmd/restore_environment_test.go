@@ -158,3 +158,12 @@ func TestRestoreOfOwnDatabaseHasNoWarningAboutEnvironments(t *testing.T) {
 		})
 	}
 }
+
+func TestRestoreFromNamedStoreNamesConfiguredEnvironments(t *testing.T) {
+	e := newTwoEnvironments(t)
+	e.vars["DBBOT_SERVER_URL"] = e.ownerURL("shop_staging")
+
+	_, preview := e.expectExit(0,
+		"restore", "latest", "over", "shop_staging", "-d", "shop", "--store", e.store, "--config", e.config, "--look")
+	e.expectContains(preview, "data of shop (production) into shop-staging (staging)", "customer.email")
+}

@@ -36,7 +36,7 @@ type backupStoreFlags struct {
 
 func (backupStoreFlags) FieldHelp() map[string]string {
 	return map[string]string{
-		"Store": "The store of the backups. With this flag, dbbot reads no configuration file. Use a folder, " +
+		"Store": "The store of the backups. With this flag, dbbot needs no configuration file. Use a folder, " +
 			"s3://bucket/prefix?endpoint=https://host&region=name, gs://bucket/prefix or " +
 			"azblob://container/prefix. Credentials come from the environment, such as AWS_ACCESS_KEY_ID and " +
 			"AWS_SECRET_ACCESS_KEY.",
@@ -71,8 +71,6 @@ type backupStoreSession struct {
 	*service.Service
 	database service.Database
 	store    backup.Store
-
-	configured []config.Database // all databases of the configuration; none with --store
 }
 
 // databaseOption changes the settings of a database, usually to the values of flags.
@@ -114,7 +112,6 @@ func (b backupStoreFlags) openStore(ctx context.Context, p *terminal.Process, id
 		d.database = services.BackupDatabaseAtProvider(cfg, chosen)
 		usesTemporaryServer = cfg.UsesTemporaryServer()
 		logSettings = cfg.Log
-		d.configured = cfg.Databases
 	}
 	for _, apply := range options {
 		if err := apply(p, &d.database); err != nil {

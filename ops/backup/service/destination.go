@@ -3,10 +3,14 @@ package service
 import (
 	"cmp"
 	"context"
+	"time"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
+
+// destinationTimeout is short, because the configured server may be the one that is lost.
+const destinationTimeout = 10 * time.Second
 
 // IsDestination reports whether a restore of a backup of database would replace or create the candidate. It compares
 // the addresses. If only the hosts or ports differ, it asks both servers, because one server can have many addresses.
@@ -30,6 +34,9 @@ func (s *Service) IsDestination(ctx context.Context, database string, to Destina
 	if server.Host == address.Host && server.Port == address.Port && isSameProject {
 		return true
 	}
+
+	ctx, cancel := context.WithTimeout(ctx, destinationTimeout)
+	defer cancel()
 
 	var live, restoreServer runningDatabase
 	var liveErr, restoreErr error

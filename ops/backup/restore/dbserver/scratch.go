@@ -143,18 +143,21 @@ func (s *Server) cleanUpOrphanedRestores(ctx context.Context) (allRepairs []stri
 	if err != nil {
 		return nil, ExplainServerError(err)
 	}
+	var dropErr error // a database that stays must not keep the memberships of other restores alive
 	for _, database := range databases {
-		repairs, err := s.dropOrphanAndReopenLive(ctx, &Scratch{Server: s, Name: database.Name}, database.Comment)
+		orphan := &Scratch{Server: s, Name: database.Name}
+		repairs, err := s.dropOrphanAndReopenLive(ctx, orphan, database.Comment)
 		allRepairs = append(allRepairs, repairs...)
-		if err != nil {
+		if err != nil && orphan.Mark.IsSwapping { // the next attempt may need a membership to reopen the live database
 			return allRepairs, err
 		}
+		dropErr = cmp.Or(dropErr, err)
 	}
 	roles, err := s.dropOrphanedRoles(ctx)
 	if err == nil {
 		err = s.removeOldMarks(ctx)
 	}
-	return append(allRepairs, roles...), err
+	return append(allRepairs, roles...), cmp.Or(dropErr, err)
 }
 
 // restoredMarkTTL is how long a restored database keeps its mark. Until then, dbbot may need it to find out how an

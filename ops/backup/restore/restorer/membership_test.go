@@ -83,6 +83,7 @@ func TestMembershipsAreAsBeforeARestore(t *testing.T) {
 		{name: "member_before", prepareSQL: "GRANT shop_owner TO admin"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
+			clustertest.Exec(t, server.admin, "REVOKE shop_owner FROM admin") // in case an earlier case has failed
 			if tt.prepareSQL != "" {
 				clustertest.Exec(t, server.admin, tt.prepareSQL)
 			}
@@ -224,9 +225,12 @@ func TestNewServerWorksAfterTheMembershipsHaveEnded(t *testing.T) {
 
 func TestLoginThatIsNoMemberCannotReplaceTheSource(t *testing.T) {
 	server := newManagedServer(t)
+	clustertest.Exec(t, server.super, "CREATE ROLE staging LOGIN CREATEDB CREATEROLE PASSWORD 'stone'",
+		"GRANT pg_signal_backend TO staging")
+	target := NewTarget(clustertest.URLForRole(t, server.super, "staging", "stone"), "shop")
 	before := readMemberships(t, server.super)
 
-	if _, err := restoreOver(t.Context(), server.source, NewTarget(server.admin, "shop"), IgnoreProgress); err == nil {
+	if _, err := restoreOver(t.Context(), server.source, target, IgnoreProgress); err == nil {
 		t.Error("the restore has succeeded, want a refusal")
 	}
 	expectMemberships(t, server.super, before)
