@@ -19,7 +19,8 @@ func TestRestoreOffersTheBackupBeforeEachOpenLoss(t *testing.T) {
 	var alarms []alarm.Alarm
 	for i, table := range map[int]string{1: "Order", 2: "Poll"} {
 		kept := &contents.Backups[i]
-		kept.KeepReason = &backup.KeepReason{By: ops.DbbotUser, LostTables: []backup.LostTable{{Name: "public." + table}}}
+		lost := []backup.LostTable{{Name: "public." + table}}
+		kept.KeepReason = &backup.KeepReason{By: ops.DbbotUser, LostTables: lost}
 
 		wipe := problem.Problem{Database: "orders", Kind: problem.DataWiped, Summary: "Rows are gone"}
 		wipe.Since = kept.Started.Add(time.Hour)
@@ -34,7 +35,8 @@ func TestRestoreOffersTheBackupBeforeEachOpenLoss(t *testing.T) {
 	tools.Alarms = FakeRecords{Alarms: alarm.State{Open: []alarm.Incident{{Alarms: alarms}}}}
 	view := Ask(t, tools, Ana, "restore orders").FirstAnswer()
 
-	offers := ops.Filter(listButtons(view), func(b answer.Button) bool { return b.Name == command.ViewPastDataButtonName })
+	isOffer := func(b answer.Button) bool { return b.Name == command.ViewPastDataButtonName }
+	offers := ops.Filter(listButtons(view), isOffer)
 	if len(offers) != 2 {
 		t.Fatalf("offers = %+v, want one for each loss", offers)
 	}

@@ -31,8 +31,12 @@ func (e *evaluator) followsOtherWipe(a Alarm) bool {
 func (e *evaluator) startIncident(a Alarm, channel string) {
 	e.LastIncidentID++
 	i := Incident{
-		ID: e.LastIncidentID, Channel: channel, ButtonToken: e.NewToken(), BeganAt: e.now, MessageUpdatedAt: e.now,
-		Alarms: []Alarm{a},
+		ID:               e.LastIncidentID,
+		Channel:          channel,
+		ButtonToken:      e.NewToken(),
+		BeganAt:          e.now,
+		MessageUpdatedAt: e.now,
+		Alarms:           []Alarm{a},
 	}
 	i.restartNotifications(e.now)
 	e.Open = append(e.Open, i)

@@ -40,7 +40,8 @@ func (state State) FindProblem(database string, kind problem.Kind) (_ problem.Pr
 
 // ListWipes returns a database's open losses of data, the newest first.
 func (state State) ListWipes(database string) []problem.Problem {
-	wipes := ops.Filter(state.ListProblems(database), func(p problem.Problem) bool { return p.Kind == problem.DataWiped })
+	isWipe := func(p problem.Problem) bool { return p.Kind == problem.DataWiped }
+	wipes := ops.Filter(state.ListProblems(database), isWipe)
 	slices.SortStableFunc(wipes, func(a, b problem.Problem) int { return b.LossFoundAt.Compare(a.LossFoundAt) })
 	return wipes
 }

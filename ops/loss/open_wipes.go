@@ -49,7 +49,8 @@ func (c Contents) listLostTables() (lost []Table) {
 func (c Contents) listWatchedTables() []Table {
 	lost := c.listLostTables()
 	return ops.Filter(c.Tables, func(table Table) bool {
-		return !slices.ContainsFunc(lost, func(l Table) bool { return l.OID == table.OID && l.GoodAt.Equal(table.GoodAt) })
+		isSame := func(l Table) bool { return l.OID == table.OID && l.GoodAt.Equal(table.GoodAt) }
+		return !slices.ContainsFunc(lost, isSame)
 	})
 }
 

@@ -32,6 +32,7 @@ func TestEachLossBeginsAndEndsByItsOwnTables(t *testing.T) {
 	full := newReading(n, n, n, n)
 	first := newReading(0, 0, n, n)
 	both := newReading(0, 0, 0, 0)
+	noHistory := first.withoutHistory()
 	anHourLater := slices.Repeat([]Reading{first}, 60)
 	const twoLosses = "table1 table2, table3 table4"
 
@@ -50,8 +51,8 @@ func TestEachLossBeginsAndEndsByItsOwnTables(t *testing.T) {
 		"approved":             {[]Reading{first, both.withApproved(Approved{Rows: true}), both}, "table1 table2"},
 		"lost statistics":      {[]Reading{first, both.withCounts(first.Counts)}, "table1 table2"},
 		"the last rows go":     {[]Reading{newReading(1500, 1500, n, n), first}, "table1 table2"},
-		"then the history":     {[]Reading{first, first.withoutHistory(), first.withoutHistory()}, "table1 table2, history"},
-		"after the history":    {[]Reading{full.withoutHistory(), first.withoutHistory()}, "history, table1 table2"},
+		"then the history":     {[]Reading{first, noHistory, noHistory}, "table1 table2, history"},
+		"after the history":    {[]Reading{full.withoutHistory(), noHistory}, "history, table1 table2"},
 		"new rows go too":      {[]Reading{first, newReading(9000, 9000, n, n), first}, "table1 table2, table1 table2"},
 	} {
 		t.Run(name, func(t *testing.T) {

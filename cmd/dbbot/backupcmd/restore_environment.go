@@ -54,32 +54,32 @@ func (r RestoreCommand) findDirection(
 }
 
 // listWarnings names both sides and the personal data, unless the backup returns to its own database.
-func (d restoreDirection) listWarnings(b backup.Backup, preview restore.Preview) []string {
-	isOwnDatabase := d.target.Name != "" && d.target.Name == d.source.Name
-	if isOwnDatabase || (!d.leadsToOtherDatabase && !preview.ReplacesOtherDatabase) {
+func (r restoreDirection) listWarnings(b backup.Backup, preview restore.Preview) []string {
+	isOwnDatabase := r.target.Name != "" && r.target.Name == r.source.Name
+	if isOwnDatabase || (!r.leadsToOtherDatabase && !preview.ReplacesOtherDatabase) {
 		return nil
 	}
 
-	source := describeDatabase(b.Database, cmp.Or(b.Environment, d.source.Environment))
+	source := describeDatabase(b.Database, cmp.Or(b.Environment, r.source.Environment))
 	name := ops.PrintableName(preview.Name)
 	target := name + ", which is not the database of this backup. dbbot does not know its environment"
-	if d.target.Name != "" {
-		target = describeDatabase(d.target.Name, d.target.Environment)
+	if r.target.Name != "" {
+		target = describeDatabase(r.target.Name, r.target.Environment)
 	}
 
 	warnings := []string{"This puts the data of " + source + " into " + target + "."}
-	if d.target.Target().IsProduction() && preview.ReplacedDatabase != nil {
+	if r.target.Target().IsProduction() && preview.ReplacedDatabase != nil {
 		warnings = append(warnings, "Production stops serving its own data, including its customers' personal data.")
 	}
 
 	personalData := "Everybody who can read " + name + " can then read all personal data in the backup."
-	if len(d.source.Hide) > 0 {
-		personalData += " That includes the hidden columns " + joinColumns(d.source.Hide) + "."
+	if len(r.source.Hide) > 0 {
+		personalData += " That includes the hidden columns " + joinColumns(r.source.Hide) + "."
 	}
-	exposed := ops.Filter(d.source.Hide, func(column string) bool { return !slices.Contains(d.target.Hide, column) })
-	if len(exposed) > 0 && d.target.Name != "" {
+	exposed := ops.Filter(r.source.Hide, func(column string) bool { return !slices.Contains(r.target.Hide, column) })
+	if len(exposed) > 0 && r.target.Name != "" {
 		personalData += " To keep them out of /db query, add " + joinColumns(exposed) + " to the setting hide of " +
-			ops.PrintableName(d.target.Name) + "."
+			ops.PrintableName(r.target.Name) + "."
 	}
 	return append(warnings, personalData)
 }

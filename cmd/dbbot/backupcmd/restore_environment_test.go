@@ -64,23 +64,23 @@ func newTwoEnvironments(t *testing.T) twoEnvironments {
 	return e
 }
 
-func (e twoEnvironments) ownerURL(database string) string {
-	return e.server.URLWithLogin(database+"_owner", "stone", database)
+func (te twoEnvironments) ownerURL(database string) string {
+	return te.server.URLWithLogin(database+"_owner", "stone", database)
 }
 
 // expectOwnDatabase checks that the owner can work with the restored data, and that the other owner cannot.
-func (e twoEnvironments) expectOwnDatabase(database, source string) {
-	e.t.Helper()
-	if got := clustertest.QueryText(e.t, e.ownerURL(database), "SELECT email FROM customer"); got != "ana@"+source {
-		e.t.Errorf("email in %s = %s, want that of %s", database, got, source)
+func (te twoEnvironments) expectOwnDatabase(database, source string) {
+	te.t.Helper()
+	if got := clustertest.QueryText(te.t, te.ownerURL(database), "SELECT email FROM customer"); got != "ana@"+source {
+		te.t.Errorf("email in %s = %s, want that of %s", database, got, source)
 	}
-	clustertest.Exec(e.t, e.ownerURL(database), "INSERT INTO customer DEFAULT VALUES",
+	clustertest.Exec(te.t, te.ownerURL(database), "INSERT INTO customer DEFAULT VALUES",
 		"ALTER TABLE customer ADD phone text", "CREATE TABLE coupon ()")
 
 	for in, role := range map[string]string{database: source + "_owner", source: database + "_owner"} {
 		canDeleteSQL := "SELECT has_table_privilege('" + role + "', 'customer', 'DELETE')::text"
-		if clustertest.QueryText(e.t, e.server.URL(in), canDeleteSQL) != "false" {
-			e.t.Errorf("%s can delete rows of %s", role, in)
+		if clustertest.QueryText(te.t, te.server.URL(in), canDeleteSQL) != "false" {
+			te.t.Errorf("%s can delete rows of %s", role, in)
 		}
 	}
 }
@@ -97,7 +97,8 @@ func TestProductionOverStagingNamesBothAndKeepsThemApart(t *testing.T) {
 
 			_, preview := e.expectExit(0, append(over, "--look")...)
 			e.expectContains(preview, "data of shop (production) into shop-staging (staging)", "personal data",
-				"customer.email", "the backup has none for them: shop_staging_web", "get access to shop_staging: shop_web")
+				"customer.email", "the backup has none for them: shop_staging_web",
+				"get access to shop_staging: shop_web")
 
 			result, _ := e.expectExit(0, append(over, "--confirm", "shop_staging")...)
 			e.expectContains(result, "matches its manifest")
@@ -151,7 +152,8 @@ func TestRestoreOfOwnDatabaseHasNoWarningAboutEnvironments(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			e.t = t
 			e.vars["DBBOT_SERVER_URL"] = tt.server
-			_, preview := e.expectExit(0, "restore", "latest", "over", tt.database, "-d", "shop", "--config", e.config, "--look")
+			_, preview := e.expectExit(0,
+				"restore", "latest", "over", tt.database, "-d", "shop", "--config", e.config, "--look")
 			if strings.Contains(preview, "personal data") {
 				t.Errorf("want no warning, got:\n%s", preview)
 			}

@@ -62,7 +62,7 @@ type Mark struct {
 	IsPartial       bool      `json:"partial,omitempty"` // the copy has the rows of only some tables
 
 	Joined   Memberships `json:"joined,omitzero"` // on a retained database: those that its restore needed
-	CopyName string      `json:"copy,omitempty"`  // on a role: it stays as long as this copy, which dbbot reads through it
+	CopyName string      `json:"copy,omitempty"`  // on a role: the copy that dbbot reads through it
 }
 
 // Memberships are the roles that a login has joined for the duration of a restore.

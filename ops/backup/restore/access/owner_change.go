@@ -23,65 +23,65 @@ type OwnerChange struct {
 	DatabasePrivileges []string
 }
 
-func (c OwnerChange) IsZero() bool { return len(c.OldOwners) == 0 }
+func (o OwnerChange) IsZero() bool { return len(o.OldOwners) == 0 }
 
-func (c OwnerChange) replaceRole(role string) string {
-	if slices.Contains(c.OldOwners, role) {
-		return c.NewOwner
+func (o OwnerChange) replaceRole(role string) string {
+	if slices.Contains(o.OldOwners, role) {
+		return o.NewOwner
 	}
 	return role
 }
 
 // ApplyToBackup returns the manifest with which the restored database is compared. The old owners stay among its
 // roles, because policies may name them.
-func (c OwnerChange) ApplyToBackup(b backup.Backup) backup.Backup {
-	if c.IsZero() {
+func (o OwnerChange) ApplyToBackup(b backup.Backup) backup.Backup {
+	if o.IsZero() {
 		return b
 	}
 
-	b.Owner = c.DatabaseOwner
-	b.Privileges = c.DatabasePrivileges
-	b.Owners = slices.Compact(slices.Sorted(slices.Values(ops.Map(b.Owners, c.replaceRole))))
-	b.RoleSettings = replaceRoleKeys(c, b.RoleSettings)
-	b.Contents.ObjectAccess = ops.Map(b.Contents.ObjectAccess, c.applyToObject)
+	b.Owner = o.DatabaseOwner
+	b.Privileges = o.DatabasePrivileges
+	b.Owners = slices.Compact(slices.Sorted(slices.Values(ops.Map(b.Owners, o.replaceRole))))
+	b.RoleSettings = replaceRoleKeys(o, b.RoleSettings)
+	b.Contents.ObjectAccess = ops.Map(b.Contents.ObjectAccess, o.applyToObject)
 	return b
 }
 
-func (c OwnerChange) applyToObject(object backup.ObjectAccess) backup.ObjectAccess {
-	if slices.Contains(c.OldOwners, object.Owner) { // the privileges of an owner include those that it was granted
-		isMerged := func(role, _ string) bool { return role != object.Owner && c.replaceRole(role) == c.NewOwner }
+func (o OwnerChange) applyToObject(object backup.ObjectAccess) backup.ObjectAccess {
+	if slices.Contains(o.OldOwners, object.Owner) { // the privileges of an owner include those that it was granted
+		isMerged := func(role, _ string) bool { return role != object.Owner && o.replaceRole(role) == o.NewOwner }
 		object.Privileges = maps.Clone(object.Privileges)
 		maps.DeleteFunc(object.Privileges, isMerged)
 	}
 
-	object.Owner = c.replaceRole(object.Owner)
-	object.DefaultsOf = c.replaceRolesInSQL(object.DefaultsOf)
-	object.Privileges = replaceRoleKeys(c, object.Privileges)
-	object.GrantOptions = replaceRoleKeys(c, object.GrantOptions)
+	object.Owner = o.replaceRole(object.Owner)
+	object.DefaultsOf = o.replaceRolesInSQL(object.DefaultsOf)
+	object.Privileges = replaceRoleKeys(o, object.Privileges)
+	object.GrantOptions = replaceRoleKeys(o, object.GrantOptions)
 	return object
 }
 
-func replaceRoleKeys[V any](c OwnerChange, byRole map[string]V) map[string]V {
+func replaceRoleKeys[V any](o OwnerChange, byRole map[string]V) map[string]V {
 	replaced := maps.Clone(byRole)
-	for _, old := range c.OldOwners {
+	for _, old := range o.OldOwners {
 		if value, exists := replaced[old]; exists {
 			delete(replaced, old)
-			replaced[c.NewOwner] = value
+			replaced[o.NewOwner] = value
 		}
 	}
 	return replaced
 }
 
 // ApplyToEntries changes the table of contents of an archive.
-func (c OwnerChange) ApplyToEntries(entries []*archive.Entry) {
-	if c.IsZero() {
+func (o OwnerChange) ApplyToEntries(entries []*archive.Entry) {
+	if o.IsZero() {
 		return
 	}
 
 	for _, e := range entries {
-		e.Owner = c.replaceRole(e.Owner)
+		e.Owner = o.replaceRole(e.Owner)
 		if e.Kind == "ACL" || e.Kind == "DEFAULT ACL" {
-			e.CreateSQL = c.replaceRolesInSQL(e.CreateSQL)
+			e.CreateSQL = o.replaceRolesInSQL(e.CreateSQL)
 		}
 	}
 }
@@ -89,7 +89,7 @@ func (c OwnerChange) ApplyToEntries(entries []*archive.Entry) {
 // roleKeywords come before the name of a role in pg_dump's statements about privileges.
 var roleKeywords = []string{"TO", "FROM", "ROLE", "AUTHORIZATION"}
 
-func (c OwnerChange) replaceRolesInSQL(sql string) string {
+func (o OwnerChange) replaceRolesInSQL(sql string) string {
 	var replaced strings.Builder
 	previous := ""
 	for sql != "" {
@@ -98,8 +98,8 @@ func (c OwnerChange) replaceRolesInSQL(sql string) string {
 		sql = sql[length:]
 
 		isOldOwner := func(role string) bool { return token == role || token == connect.QuoteIdent(role) }
-		if slices.Contains(roleKeywords, previous) && slices.ContainsFunc(c.OldOwners, isOldOwner) {
-			token = c.QuotedNewOwner
+		if slices.Contains(roleKeywords, previous) && slices.ContainsFunc(o.OldOwners, isOldOwner) {
+			token = o.QuotedNewOwner
 		}
 		if kind != ops.SQLBlank {
 			previous = token

@@ -156,7 +156,8 @@ func describeChangedAccess(
 	})
 	if len(losing) > 0 {
 		notes = append(notes, "These roles lose their privileges in "+name+", because the backup has none for them: "+
-			restore.JoinNames(losing)+". Until you grant them again, their statements can fail with “permission denied”.")
+			restore.JoinNames(losing)+
+			". Until you grant them again, their statements can fail with “permission denied”.")
 	}
 
 	gaining := ops.Filter(b.Roles, func(role string) bool {
