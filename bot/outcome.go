@@ -95,6 +95,12 @@ func errorView(err error, reference string) answer.View {
 	}
 
 	view := answer.View{Lead: answer.JoinTexts(" ", visible.MessageText(), visible.HintText())}
+	if visible.ListsChoices {
+		view.Lead = visible.MessageText()
+		for _, choice := range visible.HintText().Lines() {
+			view.AddParagraph(ops.NoSeverity, choice)
+		}
+	}
 	view.AddCode("", visible.SQL)
 	for _, next := range e.Suggestions {
 		button := answer.Button{Name: next.Name, Call: next.Call}

@@ -15,6 +15,8 @@ type Error struct {
 	Cause       error        // for the log only
 	Suggestions []Suggestion `json:"Next"` // commands that help instead; messages show them as buttons
 
+	ListsChoices bool `json:"-"` // each line of the hint is one choice, which Slack shows as a paragraph
+
 	typedMessage, typedHint Text // see NewError
 }
 

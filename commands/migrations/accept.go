@@ -101,7 +101,7 @@ func newAcceptanceEdit(s DatabaseMigrations, w wantedHistoryEdit) (historyEdit, 
 	return historyEdit{}, all.askWhichToAccept(s.Target, nothingToAcceptTexts[w.scope])
 }
 
-const endsHoldAndMoreText = "That would end the hold of a release, and accept something else too."
+const endsHoldAndMoreText = "The command would end the hold of a release, and accept something else too."
 
 var nothingToAcceptTexts = map[string]string{
 	"":                    "The folder matches the migration history.",
@@ -174,23 +174,23 @@ func (d differences) limitTo(scope string) differences {
 }
 
 // askWhichToAccept shows each subject with its harm, and offers a button for each.
-func (d differences) askWhichToAccept(target ops.Target, firstLine string) error {
-	lines := []answer.Text{answer.PlainText("Nothing was accepted. Choose what you mean:")}
+func (d differences) askWhichToAccept(target ops.Target, reason string) error {
+	var lines []answer.Text
 	var suggestions []ops.Suggestion
 	if len(d.objects) > 0 {
 		names := answer.TruncatedLiteralNames(migrate.DescribeObjects(d.objects), maxShownObjects)
-		lines = append(lines, answer.Textf("• Changed outside migrations: %v.", names))
+		lines = append(lines, answer.Textf("Changed outside migrations: %v.", names))
 		call := newScopedAcceptCall(target.Database, command.AcceptDrift)
 		suggestions = append(suggestions, ops.Suggestion{Name: "Keep the schema change", Call: call})
 	}
 	if len(d.files) > 0 {
 		names := answer.TruncatedLiteralNames(migrate.Names(d.files), maxShownObjects)
-		lines = append(lines, answer.Textf("• Different from the migration history: %v.", names))
+		lines = append(lines, answer.Textf("Different from the migration history: %v.", names))
 		call := newScopedAcceptCall(target.Database, command.AcceptFiles)
 		suggestions = append(suggestions, ops.Suggestion{Name: "Accept the files", Call: call})
 	}
 	for _, hold := range d.holds {
-		lines = append(lines, answer.Textf("• %v", hold.describe()))
+		lines = append(lines, hold.describe())
 		suggestion := SuggestAcceptAndRelease(target.Database, hold.Decision)
 		if len(d.holds) > 1 {
 			suggestion.Name = "Accept " + answer.ShortName(hold.Names[0])
@@ -198,8 +198,11 @@ func (d differences) askWhichToAccept(target ops.Target, firstLine string) error
 		suggestions = append(suggestions, suggestion)
 	}
 
-	question := ops.NewError(answer.PlainText(firstLine), ops.JoinLines(lines...), nil)
+	request := ops.Plural(len(lines), "You can accept this instead:", "Which do you mean?")
+	message := answer.Textf("Nothing was accepted. %s %s", reason, request)
+	question := ops.NewError(message, ops.JoinLines(lines...), nil)
 	question.Suggestions = suggestions
+	question.ListsChoices = true
 	return question
 }
 
@@ -222,6 +225,8 @@ func (d DatabaseMigrations) newAcceptDifferencesEdit(accepted differences) histo
 	title := "Accept " + describeAccepted(len(e.migrations), len(objects))
 	e.view.Short = new(newNotice(ops.NoSeverity, title, e.view.Lead))
 	if len(accepted.holds) > 0 {
+		commit := migrate.Commit{ID: accepted.holds[0].ID}.ShortID()
+		e.view.Short = new(newNotice(ops.NoSeverity, "End the hold of commit "+commit, answer.PlainText("No SQL is run.")))
 		e.addHolds(accepted.holds)
 	}
 	if len(e.migrations) > 0 {

@@ -84,7 +84,7 @@ func MayEndHold(r approval.Request) bool {
 func (h *historyEdit) addHolds(holds []acceptableHold) {
 	h.HoldReasons = ops.Map(holds, func(hold acceptableHold) string { return DescribeHold(hold.Decision) })
 	warning := answer.JoinTexts(" ", append(ops.Map(holds, acceptableHold.describe),
-		answer.PlainText("It then no longer waits for this. If its code does not fit the database, it fails."))...)
+		answer.PlainText("After this, it no longer waits for that. If its code does not fit the database, it fails."))...)
 
 	h.view.AddWithSeverity(&answer.Section{ID: "release", Title: "Release", Severity: ops.Warning, Summary: warning})
 	h.view.Short.AddWithSeverity(answer.Paragraph(ops.Warning, warning))

@@ -281,6 +281,8 @@ func (h historyEditChange) formatOutcomeTitle(set migrate.MigrationSet, p Histor
 	switch {
 	case h.doneText != "":
 		return formatNameRange(names) + ops.Plural(len(names), " runs", " run") + " after the release"
+	case len(p.HoldReasons) > 0:
+		return "Ended the hold of a release"
 	case p.AcceptsDifferences:
 		return "Accepted " + describeAccepted(len(names), len(p.Objects))
 	case h.isBaseline:
