@@ -101,7 +101,7 @@ func TestCataloguesDecideWhoCanAccessWhat(t *testing.T) {
 		"GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA public TO anon":                               "",
 	} {
 		for _, sql := range []string{sql, hideSQL(sql)} {
-			if got := formatMessages(ops.Filter(lintMigration(t, owner, schemaSQL, sql), lint.Finding.ChangesAccess)); got != want {
+			if got := formatMessages(ops.Filter(lintMigration(t, owner, schemaSQL, sql), changesAccess)); got != want {
 				t.Errorf("%s: got %q, want %q", sql, got, want)
 			}
 		}
@@ -310,7 +310,7 @@ func TestRenamedColumnInPolicyIsNoNewCondition(t *testing.T) {
 		rename + `USING ("authorId" = current_user)`: "",
 		rename + "USING (editor = current_user)":     "web can use other rows of notes, because the policy own has a new condition.",
 	} {
-		if got := formatMessages(ops.Filter(lintMigration(t, owner, schemaSQL, sql), lint.Finding.ChangesAccess)); got != want {
+		if got := formatMessages(ops.Filter(lintMigration(t, owner, schemaSQL, sql), changesAccess)); got != want {
 			t.Errorf("%s: got %q, want %q", sql, got, want)
 		}
 	}
@@ -348,3 +348,5 @@ func TestRevokeThatBlockSkipsIsNoWarning(t *testing.T) {
 		}
 	}
 }
+
+func changesAccess(f lint.Finding) bool { return f.HarmKind() == lint.ChangesAccess }

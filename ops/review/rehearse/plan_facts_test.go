@@ -108,7 +108,7 @@ func TestRevokeOfSequenceIsWarningOnlyIfSequenceExisted(t *testing.T) {
 		"REVOKE ALL ON SEQUENCE numbers FROM ":                              role + " can no longer use the sequence numbers.",
 		"CREATE TABLE t (id serial); REVOKE ALL ON SEQUENCE t_id_seq FROM ": "",
 	} {
-		if got := lintWithFacts(t, planner, sql+role, lint.Finding.ChangesAccess); got != want {
+		if got := lintWithFacts(t, planner, sql+role, changesAccess); got != want {
 			t.Errorf("%s: got %q, want %q", sql, got, want)
 		}
 	}
@@ -147,3 +147,5 @@ func TestExtensionThatProviderAllowsNeedsNoSuperuser(t *testing.T) {
 		}
 	}
 }
+
+func changesAccess(f lint.Finding) bool { return f.HarmKind() == lint.ChangesAccess }
