@@ -44,9 +44,10 @@ func parseAcceptance(v command.Values) (wantedHistoryEdit, ops.Target, error) {
 
 	isKnownScope := command.MigrateAcceptInfo.FindChoiceArg(w.scope) != ""
 	if w.scope != "" && (w.acceptsModels || !isKnownScope) {
+		example := newScopedAcceptCall(w.target.Database, command.AcceptFiles)
 		return w, w.target, &ops.Error{
 			Message: "Choose one of files, drift, release and models.",
-			Hint:    "For example: /db " + command.FormatCall(newScopedAcceptCall(w.target.Database, command.AcceptFiles)),
+			Hint:    "For example: /db " + command.FormatCall(example),
 		}
 	}
 	return w, w.target, nil
@@ -225,8 +226,8 @@ func (d DatabaseMigrations) newAcceptDifferencesEdit(accepted differences) histo
 	title := "Accept " + describeAccepted(len(e.migrations), len(objects))
 	e.view.Short = new(newNotice(ops.NoSeverity, title, e.view.Lead))
 	if len(accepted.holds) > 0 {
-		commit := migrate.Commit{ID: accepted.holds[0].ID}.ShortID()
-		e.view.Short = new(newNotice(ops.NoSeverity, "End the hold of commit "+commit, answer.PlainText("No SQL is run.")))
+		title = "End the hold of commit " + migrate.Commit{ID: accepted.holds[0].ID}.ShortID()
+		e.view.Short = new(newNotice(ops.NoSeverity, title, answer.PlainText("No SQL is run.")))
 		e.addHolds(accepted.holds)
 	}
 	if len(e.migrations) > 0 {
@@ -249,7 +250,9 @@ func (d DatabaseMigrations) newAcceptModelsEdit(holds []acceptableHold) (history
 		}
 	}
 
-	objects := ops.Map(listOpenNames(holds), func(name string) migrate.Migration { return migrate.Migration{Name: name} })
+	objects := ops.Map(listOpenNames(holds), func(name string) migrate.Migration {
+		return migrate.Migration{Name: name}
+	})
 	e := d.newAcceptEdit(objects)
 
 	e.view = answer.View{Title: "Release models that lack a migration", Lead: answer.PlainText("No SQL is run.")}

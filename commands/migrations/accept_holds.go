@@ -83,8 +83,10 @@ func MayEndHold(r approval.Request) bool {
 // addHolds adds the harm and the consequence to the plan of an acceptance.
 func (h *historyEdit) addHolds(holds []acceptableHold) {
 	h.HoldReasons = ops.Map(holds, func(hold acceptableHold) string { return DescribeHold(hold.Decision) })
-	warning := answer.JoinTexts(" ", append(ops.Map(holds, acceptableHold.describe),
-		answer.PlainText("After this, it no longer waits for that. If its code does not fit the database, it fails."))...)
+
+	reasons := answer.JoinTexts(" ", ops.Map(holds, acceptableHold.describe)...)
+	const consequence = "After this, it no longer waits for that. If its code does not fit the database, it fails."
+	warning := answer.Textf("%v %s", reasons, consequence)
 
 	h.view.AddWithSeverity(&answer.Section{ID: "release", Title: "Release", Severity: ops.Warning, Summary: warning})
 	h.view.Short.AddWithSeverity(answer.Paragraph(ops.Warning, warning))

@@ -129,6 +129,7 @@ func TestReviewThatWarnsOfDefaultOrDoubtsItKeepsRevertWaiting(t *testing.T) {
 		IsFromRehearsal: true,
 		NeedsJudgement:  true,
 	}
+	const reliesOnDefault = "This code may rely on the default of carts.state, which 3_change dropped."
 	doubt := warning
 	doubt.Level = lint.Note
 
@@ -137,7 +138,7 @@ func TestReviewThatWarnsOfDefaultOrDoubtsItKeepsRevertWaiting(t *testing.T) {
 		want     string
 	}{
 		"warning":    {[]lint.Finding{warning}, "The review of 3_change found: New rows get NULL in carts.state."},
-		"doubt":      {[]lint.Finding{doubt}, "This code may rely on the default of carts.state, which 3_change dropped."},
+		"doubt":      {[]lint.Finding{doubt}, reliesOnDefault},
 		"no finding": {},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -24,7 +24,7 @@ type Facts struct {
 	Status         migrate.Status        // Files, compared with the migration history
 	Released       *migrate.MigrationSet // the files of the last release; nil if they are unknown
 	Earlier        []migrate.Status      // of the commits since the last release, the newest first
-	RestoredAlone  []migrate.Migration   // of Files: reverted since the last release, and perhaps back without their code
+	RestoredAlone  []migrate.Migration   // of Files: reverted since the last release, and their code may still be
 	AppliedRows    []migrate.HistoryRow  // only at Supabase: with the statements that ran for edited files
 	Harms          oldercode.Record      // only for a revert
 	MissingObjects []string              // what the models newly need, and the database lacks

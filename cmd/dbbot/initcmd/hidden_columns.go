@@ -29,7 +29,11 @@ func (s *setupRun) hideColumns(text, name string, columns []string) (_ string, e
 		if len(d.Hide) == 0 {
 			list := strings.Join(ops.Map(added, strconv.Quote), ", ")
 			text = insertDatabaseSettings(text, d, "hide: ["+list+"]\n")
-		} else if text, err = editList(text, s.databasePath(d)+".hide", d.Hide, slices.Concat(d.Hide, added)); err != nil {
+			continue
+		}
+
+		text, err = editList(text, s.databasePath(d)+".hide", d.Hide, slices.Concat(d.Hide, added))
+		if err != nil {
 			return "", err
 		}
 	}

@@ -193,7 +193,8 @@ var rules = []rule{
 		checkAlterCommands(checkDropNotNull, pg.AlterTableType_AT_DropNotNull),
 		"Code that reads the column may now get NULL."),
 	newStatementRule("enum-replaced", BreaksOlderCode, Warning, checkEnumReplaced,
-		"Values may be lost, and PostgreSQL rewrites the columns of the type.").withSkipCondition((*judgedStatement).wasCompared),
+		"Values may be lost, and PostgreSQL rewrites the columns of the type.").
+		withSkipCondition((*judgedStatement).wasCompared),
 	newStatementRule("function-dropped", BreaksOlderCode, Warning, checkDropFunction,
 		"Code and functions that call it fail.").withSkipCondition((*judgedStatement).wasCompared),
 
@@ -205,7 +206,8 @@ var rules = []rule{
 
 	// Rules about rights and secrets.
 	newStatementRule("needs-superuser", Fails, Severe, checkNeedsSuperuser,
-		"The role that runs migrations is not one. It fails unless the provider allows it.").withSkipCondition((*judgedStatement).wasTriedWithRealRights),
+		"The role that runs migrations is not one. It fails unless the provider allows it.").
+		withSkipCondition((*judgedStatement).wasTriedWithRealRights),
 	newStatementRule("security-definer", OtherHarm, Warning, checkSecurityDefinerSearchPath,
 		"Its callers can choose the tables that it uses, with its owner's rights."),
 	newStatementRule("triggers-off", OtherHarm, Severe, checkTriggersOff,
