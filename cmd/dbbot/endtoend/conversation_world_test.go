@@ -26,6 +26,7 @@ func prepareWorld(t *testing.T, w *worldtest.World, name string, instances int) 
 	case name == "backup_quiet.txt":
 		w.File, w.Shop = "testdata/backup.yml", programtest.NewShop(t, databases)
 		w.Shop.Schedule, w.Shop.Notify = "*/5 * * * *", "failures"
+		w.StartWithStoppedClock(t) // otherwise the schedule is due if the test begins just before one of its times
 	case strings.HasPrefix(name, "backup_"):
 		w.File, w.Shop = "testdata/backup.yml", programtest.NewShop(t, databases)
 	case name == "migrate_on_rows.txt":

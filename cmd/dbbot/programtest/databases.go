@@ -8,6 +8,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/audit"
+	"github.com/dbbot/dbbot/ops/backup/restore/dbserver"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/statedb"
 	"github.com/dbbot/dbbot/ops/testkit"
@@ -46,7 +47,21 @@ func StartDatabases(t testing.TB) Databases {
 // outside its own databases.
 func TakeDatabases(t testing.TB) Databases {
 	t.Helper()
-	return Databases{serverPool.TakeServer(t)}
+	d := Databases{serverPool.TakeServer(t)}
+	d.dropRestoredCopies(t)
+	return d
+}
+
+// dropRestoredCopies removes those of earlier tests. dbbot finds a copy by the name in dbbot.yml, which tests share.
+func (d Databases) dropRestoredCopies(t testing.TB) {
+	t.Helper()
+	url := d.Server.URL("postgres")
+	copies, err := dbserver.ListRestoredCopies(t.Context(), ops.Secret(url))
+	testkit.FailOnError(t, err)
+
+	for _, restored := range copies {
+		clustertest.Exec(t, url, "DROP DATABASE "+pgx.Identifier{restored.Name}.Sanitize()+" WITH (FORCE)")
+	}
 }
 
 func CreateDatabases(t testing.TB, server *privateserver.Cluster) Databases {
