@@ -36,6 +36,7 @@ require (
 	github.com/robfig/cron/v3 v3.0.1 // the schedule of backups: cron expressions
 	github.com/rs/zerolog v1.33.0 // tests: the logger that toxiproxy wants, to be silent
 	github.com/santhosh-tekuri/jsonschema/v6 v6.0.3 // tests: Slack's published schemas
+	github.com/sergi/go-diff v1.4.5 // the lines in which a replaced function, policy, view or trigger differs
 	github.com/slack-go/slack v0.36.0 // Slack's Web API and payload types
 	github.com/spf13/pflag v1.1.0 // the flags of both programs
 	go.uber.org/goleak v1.3.0 // tests: no goroutine is left behind

@@ -221,6 +221,7 @@ type ActiveTrigger struct {
 // Trigger is none of those that PostgreSQL creates for constraints.
 type Trigger struct {
 	OID           int64  `json:"oid"`
+	Name          string `json:"name"`
 	Definition    string `json:"definition"`
 	IsEnabled     bool   `json:"is_enabled"`
 	IsInherited   bool   `json:"is_inherited"` // from a partitioned table

@@ -81,6 +81,7 @@ func Run(ctx context.Context, request Request) (Result, error) {
 	if report := r.Rehearsal.Comparison; report != nil {
 		r.LiveFailures, r.EarlierFailures = r.splitStatements(report.Statements.Failing)
 	}
+	r.maskOldRules()
 	r.BreakingChanges = r.findBreakingChanges()
 	r.Harms = r.listHarms()
 	r.Unchecked.IncompleteReason = r.explainIncompleteRehearsal()

@@ -73,6 +73,7 @@ WHERE parent.kind = 't' AND tgconstraint = parent.oid;
 -- name: triggers
 -- May wait for a lock.
 SELECT t.oid::bigint,
+       tgname AS name,
        pg_get_triggerdef(t.oid) AS definition,
        tgenabled IN ('O', 'A') AS is_enabled,
        tgparentid <> 0 AS is_inherited,

@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops/catalog"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/review/access"
+	"github.com/dbbot/dbbot/ops/review/definition"
 	"github.com/dbbot/dbbot/ops/review/lint"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/review/probe"
@@ -57,11 +58,14 @@ type Report struct {
 	LostViewColumns, RequiredColumns []Object
 
 	TablesWithNewChecks []string // the application may update their rows, which a new trigger or constraint has never met
+
+	Definitions []definition.Change // empty if the database has real rows, whose values dynamic SQL can put into them
 }
 
 // Snapshot is the state of a scratch database at one moment.
 type Snapshot struct {
 	application   Application
+	database      *catalog.Database
 	tables        []table
 	relations     map[string]catalog.Relation // by key, with partitions
 	searchedNames []string                    // see listSearchedNames
@@ -89,6 +93,7 @@ func (s *Snapshot) CompareWithPresent(ctx context.Context, conn *pgx.Conn) (Repo
 	report := Report{UntriedRoles: after.untriedRoles}
 	report.MissingObjects = after.withdrawIncompleteResults(s, changedTables)
 	report.Before, report.After = s.access, after.access
+	report.Definitions = s.compareDefinitions(after)
 	report.ActiveRoles = s.application.Workload.listActiveRoles()
 	report.Findings = findDroppedData(s.tables, after.tables)
 	report.BrokenNamedCalls = listBrokenNamedCalls(s.calls, after.calls)
@@ -139,6 +144,15 @@ func (s *Snapshot) CompareWithPresent(ctx context.Context, conn *pgx.Conn) (Repo
 	return report, nil
 }
 
+func (s *Snapshot) compareDefinitions(after *Snapshot) []definition.Change {
+	if s.application.HasRealRows {
+		return nil
+	}
+
+	statements := ops.Map(s.application.Migration, func(statement script.Statement) string { return statement.Text })
+	return definition.Compare(s.database, after.database, statements)
+}
+
 func (s *Snapshot) hasOtherAccess(after *Snapshot, key TableKey) bool {
 	return !reflect.DeepEqual(s.access.Tables[string(key)].Access, after.access.Tables[string(key)].Access)
 }
@@ -175,6 +189,7 @@ func takeSnapshot(ctx context.Context, conn *pgx.Conn, application Application, 
 		return nil, err
 	}
 
+	s.database = &database
 	s.tables = listTables(&database)
 	s.relations = mapRelations(&database)
 	s.access = schema.NewAccessFacts(&database)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/review/definition"
 	"github.com/dbbot/dbbot/ops/review/lint"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/review/probe"
@@ -64,4 +65,5 @@ func (r *Report) RemoveObject(name string) {
 	r.Findings = slices.DeleteFunc(r.Findings, func(f lint.Finding) bool {
 		return f.Rule == "function-dropped" && isFunction && strings.HasSuffix(function, "."+f.Name)
 	})
+	r.Definitions = slices.DeleteFunc(r.Definitions, func(c definition.Change) bool { return c.Key == function })
 }

@@ -82,6 +82,7 @@ func (r *rehearsalRun) findOrRehearse(ctx context.Context, live *apply.Conn) (er
 		if err := r.useScratchDatabase(ctx, r.runFiles); err != nil {
 			return err
 		}
+		r.addDefinitionsWithoutRows(ctx)
 		r.rehearser.cacheTrace(key, r.trace.clone())
 	}
 

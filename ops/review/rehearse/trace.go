@@ -302,6 +302,7 @@ type Trace struct {
 
 	Comparison       *compare.Report // what the files change for the application; nil unless all of them succeeded
 	UncomparedReason string          // a sentence if they succeeded and Comparison is nil
+	LacksDefinitions bool            // the files replace definitions, and Comparison does not have them
 
 	Took    time.Duration // includes the creation of the database
 	Changes []Change      // made to the schema by all files together; empty if a file was not applied

@@ -1,0 +1,33 @@
+package rehearse
+
+import (
+	"context"
+	"slices"
+
+	"github.com/dbbot/dbbot/ops"
+)
+
+// definitionKinds are the kinds of Change whose definitions the comparison shows.
+var definitionKinds = []string{"function", "procedure", "policy", "view", "materialized view", "trigger"}
+
+// addDefinitionsWithoutRows completes a rehearsal that has met the rows of rehearsal_url. Dynamic SQL can put values
+// into definitions, so the files run again on the real schema alone. That is optional.
+func (r *rehearsalRun) addDefinitionsWithoutRows(ctx context.Context) {
+	isReplacement := func(c Change) bool { return c.Action != Added && slices.Contains(definitionKinds, c.Kind) }
+	if !r.trace.HasRows || r.trace.Comparison == nil || !slices.ContainsFunc(r.trace.Changes, isReplacement) {
+		return
+	}
+
+	attempt := r.newAttempt(r.steps)
+	attempt.options.OmitsScratchRows = true
+	if err := attempt.useScratchDatabase(ctx, attempt.runFiles); err != nil {
+		r.rehearser.log.Warn("rehearsal: definitions not compared",
+			"database", r.options.Alias, "cause", ops.Redact(errorWithCause(err)))
+	}
+
+	if attempt.trace.Comparison == nil {
+		r.trace.LacksDefinitions = true
+		return
+	}
+	r.trace.Comparison.Definitions = attempt.trace.Comparison.Definitions
+}
