@@ -19,7 +19,8 @@ const onlyInBackupText = "Only a backup has the old values."
 // Effects is what a plan did on a copy of the real rows.
 type Effects struct {
 	Tables       []TableEffects
-	HTTPRequests int64 // calls of the stand-ins
+	Counts       []RowCounts // of all tables that the plan has used or filled
+	HTTPRequests int64       // calls of the stand-ins
 
 	Sequences       []LaggingSequence // those that the plan has left further behind
 	LacksOverwrites bool              // some tables had too many values to compare each row
@@ -31,6 +32,27 @@ type TableEffects struct {
 	AddedRows, RemovedRows int64
 	Overwrites             []Overwrite // in the order of the columns
 	Losses                 []Loss
+}
+
+// RowCounts says what a plan did to the rows of a table, harmless or not.
+type RowCounts struct {
+	Key                   string
+	RowsBefore, RowsAfter int64
+	WasWritten            bool // perhaps with the same values
+
+	IsCounted               bool // dbbot could compare each row. Otherwise the following fields are zero
+	Added, Removed, Changed int64
+	ChangedColumns          []string
+	KeptColumns             []string // each remaining row still has its value, unless that was NULL
+}
+
+// findCounts returns the zero value if e is nil, or lacks the table.
+func (e *Effects) findCounts(key string) RowCounts {
+	if e == nil {
+		return RowCounts{}
+	}
+	counts, _ := ops.Find(e.Counts, func(c RowCounts) bool { return c.Key == key })
+	return counts
 }
 
 // Overwrite counts the rows in which an existing column has lost a value other than NULL.
@@ -49,7 +71,7 @@ func (p *planCheck) judgeEffects(effects Effects, known []Finding, findingsBySte
 		})
 		writes := p.findWrites(table.Key, p.statements...)
 
-		overwrites := p.judgeOverwrites(table, writes, isKnownLoss)
+		overwrites := p.judgeOverwrites(table, effects.findCounts(table.Key), writes, isKnownLoss)
 		findings = append(findings, p.judgeLosses(table, overwrites, findingsByStep)...)
 		if !writes.addsOrRemovesRows && !isKnownLoss {
 			findings = append(findings, p.judgeRowCounts(table)...)
@@ -68,9 +90,12 @@ func (p *planCheck) judgeEffects(effects Effects, known []Finding, findingsBySte
 }
 
 // judgeOverwrites does not warn of an edit of a few rows, also if a trigger records its time.
-func (p *planCheck) judgeOverwrites(table TableEffects, writes tableWrites, isKnownLoss bool) (findings []Finding) {
+func (p *planCheck) judgeOverwrites(
+	table TableEffects, counts RowCounts, writes tableWrites, isKnownLoss bool,
+) (findings []Finding) {
 	isAssigned := func(o Overwrite) bool { return slices.Contains(writes.columns, o.Column) }
-	isEdit := slices.ContainsFunc(table.Overwrites, isAssigned)
+	isFilled := func(column string) bool { return slices.Contains(counts.ChangedColumns, column) }
+	isEdit := slices.ContainsFunc(table.Overwrites, isAssigned) || slices.ContainsFunc(writes.columns, isFilled)
 
 	for _, o := range table.Overwrites {
 		loss, _ := ops.Find(table.Losses, func(l Loss) bool { return l.Column == o.Column })

@@ -142,15 +142,23 @@ func (j *judgedStatement) overwritesValues(key string, u *pg.UpdateStmt) bool {
 		column, _ := j.schema.Tables[key].Column(name)
 		return !column.AddedByPlan && !onlyFills[name]
 	})
-	return len(oldColumns) > 0 && !j.keepsAllValues(key, oldColumns)
+	return len(oldColumns) > 0 && !j.keptValuesInRehearsal(key, oldColumns) && !j.keepsAllValues(key, oldColumns)
+}
+
+// keptValuesInRehearsal reports whether the whole plan has changed no value of these columns except NULL, on real rows.
+func (j *judgedStatement) keptValuesInRehearsal(key string, columns []string) bool {
+	counts := j.file.Rehearsal.Effects.findCounts(key)
+	isOverwritten := func(column string) bool { return !slices.Contains(counts.KeptColumns, column) }
+	return counts.RowsBefore > 0 && counts.Removed == 0 && !slices.ContainsFunc(columns, isOverwritten)
 }
 
 // keepsAllValues reports whether a count has shown that an UPDATE changes no value of these columns except NULL.
 func (j *judgedStatement) keepsAllValues(key string, columns []string) bool {
 	u := j.schema.AddSchemasToNames(j.Node).GetUpdateStmt()
-	if len(u.GetFromClause()) > 0 || u.GetWithClause() != nil || j.schema.HaveRowsChanged(key) || j.rowsAfterPlanSQL(key) != "" {
+	if j.schema.HaveRowsChanged(key) || j.rowsAfterPlanSQL(key) != "" {
 		return false
 	}
+	readsOtherTables := len(u.GetFromClause()) > 0 || u.GetWithClause() != nil
 
 	var changes []string
 	for _, node := range u.GetTargetList() {
@@ -158,17 +166,36 @@ func (j *judgedStatement) keepsAllValues(key string, columns []string) bool {
 		if !slices.Contains(columns, target.GetName()) {
 			continue
 		}
-		if !slices.Contains(sqltree.ReferencedColumns(value), target.GetName()) || value.GetMultiAssignRef() != nil {
-			return false // only a value that is made from the old one is likely to stay the same
-		}
 
+		column := sqltree.QuoteIdentifier(target.GetName())
 		old, _ := j.schema.Tables[key].Column(target.GetName())
-		changes = append(changes, lostValueSQL(sqltree.QuoteIdentifier(target.GetName()), old.Type, value))
+		isMadeFromOld := slices.Contains(sqltree.ReferencedColumns(value), target.GetName())
+		switch {
+		case keepsValueFirst(target):
+		case isMadeFromOld && !readsOtherTables && value.GetMultiAssignRef() == nil:
+			changes = append(changes, lostValueSQL(column, old.Type, value))
+		case old.NotNull:
+			return false
+		default: // any other value is unlikely to stay the same
+			changes = append(changes, column+" IS DISTINCT FROM NULL")
+		}
+	}
+	if len(changes) == 0 {
+		return true
 	}
 
 	query := "SELECT 1 FROM " + fromAndWhereSQL(u.GetRelation(), nil) + " WHERE " + strings.Join(changes, " OR ")
 	rows, isCounted := j.countRows(rowcheck.Requirement{OffendingRowsSQL: query, Table: key, IsOptional: true})
 	return isCounted && rows == 0
+}
+
+// keepsValueFirst recognizes SET note = coalesce(note, …). A qualified name may be that of another table.
+func keepsValueFirst(target *pg.ResTarget) bool {
+	values := target.GetVal().GetCoalesceExpr().GetArgs()
+	if len(values) == 0 || len(target.GetIndirection()) > 0 {
+		return false
+	}
+	return slices.Equal(sqltree.StringValues(values[0].GetColumnRef().GetFields()), []string{target.GetName()})
 }
 
 // lostValueSQL returns the condition under which a new value loses the old one. A further key in a document loses nothing.

@@ -66,6 +66,9 @@ func TestUpdateOfNearlyAllRowsLosesDataIfItOverwritesValues(t *testing.T) {
 			if strings.Contains(query, "IS NOT TRUE") {
 				facts.CountedRows[query] = tt.otherRows
 			}
+			if strings.Contains(query, "IS DISTINCT FROM NULL") {
+				facts.CountedRows[query] = tt.rows
+			}
 		}
 
 		if got := slices.ContainsFunc(checkFiles(facts, tt.sql), func(f Finding) bool { return f.LosesData }); got != tt.want {

@@ -135,3 +135,32 @@ func TestWidenedKeyWarnsAboutItsSequenceWithoutRehearsal(t *testing.T) {
 		}
 	}
 }
+
+func TestUpdateLosesDataOnlyIfItsColumnHasValues(t *testing.T) {
+	t.Parallel()
+	url := clustertest.NewDatabase(t)
+	clustertest.Exec(t, url,
+		"CREATE TABLE shops AS SELECT 1 AS id, 'EUR' AS money",
+		"CREATE TABLE orders (id int PRIMARY KEY, shop int DEFAULT 1, unused text, extra json, currency text)",
+		"INSERT INTO orders SELECT generate_series(1, 20000)",
+		"UPDATE orders SET currency = 'USD' WHERE id = 7",
+		"ANALYZE")
+	r := openReader(t, url, migrate.GolangMigrate)
+
+	for sql, losesData := range map[string]bool{
+		"UPDATE orders SET unused = gen_random_uuid(), extra = '{}'":                         false,
+		"UPDATE orders SET unused = money FROM shops WHERE shops.id = shop":                  false,
+		"UPDATE orders SET currency = coalesce(currency, money) FROM shops":                  false,
+		"UPDATE orders SET currency = 'EUR'":                                                 true,
+		"UPDATE orders SET unused = 'x', currency = money FROM shops WHERE shops.id = shop":  true,
+		"UPDATE orders SET currency = coalesce(money, currency) FROM shops":                  true,
+		"UPDATE orders SET unused = 'x' WHERE id = 1; UPDATE orders SET unused = 'replaced'": true,
+	} {
+		t.Run(sql, func(t *testing.T) {
+			warnings := findWarnings(t, r, sql)
+			if slices.ContainsFunc(warnings, func(f lint.Finding) bool { return f.LosesData }) != losesData {
+				t.Errorf("got %+v, want a loss: %t", warnings, losesData)
+			}
+		})
+	}
+}

@@ -73,6 +73,9 @@ type comparedColumn struct {
 	IsKey          bool
 	IsDocument     bool
 
+	InitialChecksumSQL string          // of the value that ADD COLUMN has given the existing rows
+	LabelChecksums     map[int32]int32 // of an enum: the checksum of each label, by that of its value
+
 	position  int // in the checksums of a row
 	totals    columnTotals
 	keysByRow map[int64][]int32 // see documentKeysSQL; nil if unread
@@ -81,6 +84,7 @@ type comparedColumn struct {
 type columnTotals struct {
 	Nulls, Values   int64 // an empty value is neither
 	Bytes, Checksum int64 // only of documents
+	InitialChecksum int32
 }
 
 type countersByOID = map[uint32]useCounters
@@ -111,6 +115,13 @@ func (r *rehearsalRun) beginRowComparison(ctx context.Context) (finish func(old,
 
 		effects := compareReadings(before, after, old, now)
 		effects.HTTPRequests = r.httpRequests.Load()
+
+		ofNewTables, countErr := countNewTables(ctx, r.conn, old, now)
+		if countErr != nil {
+			r.rehearser.log.Warn("rehearsal: new tables not counted",
+				"database", r.options.Alias, "cause", describeWithoutValues(countErr))
+		}
+		effects.Counts = append(effects.Counts, ofNewTables...)
 		return effects
 	}
 }
@@ -195,7 +206,7 @@ func (c *comparedColumn) buildTotalsSQL(keySQL string) string {
 		fields += fmt.Sprintf(", 'Bytes', sum(octet_length(%s::text)), 'Checksum', sum(hashint8(%s # %s))",
 			name, c.ChecksumSQL, cmp.Or(keySQL, "0"))
 	}
-	return "json_build_object(" + fields + ")"
+	return "json_build_object(" + fields + ", 'InitialChecksum', " + c.InitialChecksumSQL + ")"
 }
 
 // buildKeySQL returns the checksum of a row's primary key, or "" if the table has none.
@@ -245,7 +256,10 @@ func compareReadings(before, after *rowReading, oldCounters, counters countersBy
 		versions := tableVersions{before: before.findTable(table.OID), after: table}
 		for _, oid := range table.PartOIDs {
 			versions.insertedRows += counters[oid].Inserts - oldCounters[oid].Inserts
+			versions.writtenRows += counters[oid].Writes - oldCounters[oid].Writes
 		}
+		versions.writtenRows += versions.insertedRows
+		effects.Counts = append(effects.Counts, versions.countRows())
 
 		changes := versions.compareRows()
 		if changes.AddedRows+changes.RemovedRows > 0 || len(changes.Overwrites)+len(changes.Losses) > 0 {

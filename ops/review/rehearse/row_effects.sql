@@ -16,6 +16,17 @@ SELECT json_agg(json_build_object(
               ELSE 'coalesce(hashtext(%I::text COLLATE "C"), 0)'
             END,
             attname),
+          'InitialChecksumSQL', format(
+            CASE
+              WHEN NOT atthasmissing OR typtype = 'd' THEN '0' -- a domain may refuse the value by now
+              WHEN typtype = 'e' THEN 'hashenum(%L::%s)'
+              ELSE 'hashtext(%L::%s::text COLLATE "C")'
+            END,
+            array_to_string(attmissingval, ''), format_type(atttypid, atttypmod)),
+          'LabelChecksums', (
+            SELECT json_object_agg(hashoid(e.oid), hashtext(enumlabel::text COLLATE "C"))
+            FROM pg_enum e
+            WHERE enumtypid = atttypid),
           'EmptyChecksums', 0 || ARRAY(
             SELECT hashtext(unnest(CASE
               WHEN typoutput IN ('json_out'::regproc, 'jsonb_out'::regproc) THEN ARRAY['null', '{}', '[]']

@@ -45,7 +45,7 @@ func TestRehearsalOnRowsReportsWhatElseTheFilesChange(t *testing.T) {
 		{backfill, touched},
 		{"UPDATE tasks SET due = '2027-01-01' WHERE due IS NULL", touched},
 		{"SET LOCAL TimeZone = 'Asia/Tokyo';" + backfill, touched},
-		{"UPDATE tasks SET due = now() WHERE id < 4", strings.Replace(touched, "200", "3", 1)},
+		{"UPDATE tasks SET body = body WHERE id < 4", strings.Replace(touched, "200", "3", 1)},
 		{disable + "UPDATE tasks SET body = 'x' WHERE id <= 120", "loss: Overwrites body in 120 rows of tasks."},
 		{"DELETE FROM tasks WHERE id = 1", "loss: Also deletes 2 rows of remarks."},
 		{
@@ -58,6 +58,7 @@ func TestRehearsalOnRowsReportsWhatElseTheFilesChange(t *testing.T) {
 		{sql: disable + "ALTER TABLE tasks ALTER body TYPE char(20);" + backfill},
 		{sql: disable + `UPDATE tasks SET extra = extra || '{"a": 1}' WHERE id <= 120`},
 		{sql: "UPDATE tasks SET body = 'x' WHERE id = 7"},
+		{sql: "UPDATE tasks SET due = now() WHERE id < 4"},
 		{sql: "INSERT INTO outbox SELECT id FROM bills"},
 		{sql: "-- dbbot:allow side-effects clients must sync\nUPDATE tasks SET due = now() WHERE due IS NULL"},
 	} {

@@ -10,6 +10,7 @@ import (
 type tableVersions struct {
 	before, after *comparedTable
 	insertedRows  int64 // by PostgreSQL's counters, which include inserts that were undone
+	writtenRows   int64 // inserted, updated or deleted, by the same counters
 }
 
 // compareRows uses the counts for added and removed rows, because a row with another key is neither.

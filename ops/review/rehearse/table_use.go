@@ -62,6 +62,7 @@ func (l *lockTracer) recordUse(r *watchedRelation, s relationState) {
 type useCounters struct {
 	Table          uint32
 	Scans, Inserts int64
+	Writes         int64 // updated and deleted rows
 }
 
 const (
@@ -69,6 +70,8 @@ const (
 	waitForStatisticsSQL = "SELECT pg_sleep(0.6) WHERE current_setting('server_version_num')::int < 150000"
 	useCountersSQL       = `SELECT json_object_agg(oid, json_build_object('Table', coalesce(indrelid, oid)::bigint,
 			'Scans', pg_stat_get_numscans(oid) + pg_stat_get_xact_numscans(oid),
+			'Writes', pg_stat_get_tuples_updated(oid) + pg_stat_get_xact_tuples_updated(oid)
+				+ pg_stat_get_tuples_deleted(oid) + pg_stat_get_xact_tuples_deleted(oid),
 			'Inserts', pg_stat_get_tuples_inserted(oid) + pg_stat_get_xact_tuples_inserted(oid)))
 		FROM pg_class LEFT JOIN pg_index ON indexrelid = oid WHERE oid >= 16384 AND relkind IN ('r', 'm', 'i')`
 )
