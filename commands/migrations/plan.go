@@ -60,7 +60,7 @@ func PlanCommand(t Tools) command.Command {
 // answerView is the plan as an answer. It is complete at a terminal, and truncated to Slack's limits in a chat.
 func (m migrationPreview) answerView(asker command.Asker) answer.View {
 	view := m.planView()
-	view.Short = m.shortAnswerView(asker)
+	view.Short = m.shortAnswerView(reader{Asker: asker})
 	view.Notes = append(view.Notes, m.policyRefusals()...)
 	view.Buttons = append(m.endLockHolderButtons(asker), answer.RefreshAndShareButtons()...)
 	if !asker.AtTerminal {

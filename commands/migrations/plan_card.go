@@ -6,7 +6,6 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/backups"
-	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
@@ -15,9 +14,9 @@ import (
 	"github.com/dbbot/dbbot/ops/review/lint"
 )
 
-// shortPlanView has the harms and the advice, then the SQL, and then what dbbot has checked. A card moves the first
-// part to its buttons.
-func (m migrationPreview) shortPlanView(asker command.Asker) *answer.View {
+// shortPlanView has the harms and the advice, then what changes and the SQL, and then what dbbot has checked. A card
+// moves the first part to its buttons.
+func (m migrationPreview) shortPlanView(r reader) *answer.View {
 	title, pastTitle := formatTitles(m.steps, m.Result)
 	short := answer.NewShort(m.severity(), m.describeFailureRisk()+title)
 	short.Forecast = m.describeFailureRisk()
@@ -26,12 +25,12 @@ func (m migrationPreview) shortPlanView(asker command.Asker) *answer.View {
 
 	circumstances := m.listCircumstances()
 	isProblem := func(s *answer.Section) bool { return s.Severity >= ops.Warning }
-	short.AddSections(m.harmParagraphs(asker)...)
+	short.AddSections(m.harmParagraphs(r.Asker)...)
 	short.AddSections(m.blockedTablesParagraph(), m.batchAdviceParagraph())
 	short.AddWithSeverity(ops.Filter(circumstances, isProblem)...)
 	short.AddWithSeverity(m.recoveryParagraph())
 	short.AddSections(m.adviceParagraph())
-	m.addPlannedSQL(short, asker)
+	m.addChangesAndSQL(short, r)
 
 	short.AddParagraph(ops.NoSeverity, m.describeUnusualSteps()...)
 	m.addEvidence(short)
@@ -204,8 +203,8 @@ func (m migrationPreview) joinRedactedSQL() string {
 }
 
 // shortAnswerView is the short form of a plan for somebody who only asks about it.
-func (m migrationPreview) shortAnswerView(asker command.Asker) *answer.View {
-	short := m.shortPlanView(asker)
+func (m migrationPreview) shortAnswerView(r reader) *answer.View {
+	short := m.shortPlanView(r)
 	count := ops.FormatCount(len(m.steps), "migration")
 	short.Lead = answer.Textf("This is what %s would do on %v.", count, requests.DescribeTarget(m.Target))
 	short.AddParagraph(ops.Warning, m.policyRefusals()...)

@@ -134,7 +134,7 @@ func (p pullRequestReview) describePlan(ctx context.Context, preview migrationPr
 }
 
 func (m migrationPreview) viewForComment() answer.View {
-	return removeUnprovenColour(*m.shortAnswerView(command.UnrestrictedAsker))
+	return removeUnprovenColour(*m.shortAnswerView(reader{Asker: command.UnrestrictedAsker, isOnPullRequest: true}))
 }
 
 // removeUnprovenColour keeps the heading of a comment from being green if the plan was not tried.

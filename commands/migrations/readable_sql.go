@@ -14,7 +14,7 @@ const maxExcerptLines, maxExcerptRunes = 10, 600
 // addReadableSQL adds all of the SQL if a message has room for it, and otherwise its beginning. In that case approvers
 // get the rest before they can approve: see requests.PlanIfTruncatedOnCard.
 func addReadableSQL(short *answer.View, sql string) {
-	if sqlFitsMessage(sql) {
+	if codeFitsMessage(answer.Code{Text: sql}) {
 		short.AddCode("", sql)
 		return
 	}
@@ -25,6 +25,8 @@ func addReadableSQL(short *answer.View, sql string) {
 	short.AddCode(title, string(excerpt[:min(len(excerpt), maxExcerptRunes)])+"\n…")
 }
 
-func sqlFitsMessage(sql string) bool {
-	return requests.FitsMessage(answer.View{Parts: []answer.Part{{Code: &answer.Code{Text: sql}}}})
+// codeFitsMessage reports whether a message has room for all of the code together.
+func codeFitsMessage(pieces ...answer.Code) bool {
+	parts := ops.Map(pieces, func(code answer.Code) answer.Part { return answer.Part{Code: &code} })
+	return requests.FitsMessage(answer.View{Parts: parts})
 }

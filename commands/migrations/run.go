@@ -81,7 +81,7 @@ func (m migrationChange) planAndRehearseMigration(ctx context.Context, wanted wa
 		return command.PlannedChange[MigrationPlan]{}, err
 	}
 	view := a.planView()
-	view.Short = a.shortPlanView(command.UnrestrictedAsker)
+	view.Short = a.shortPlanView(reader{Asker: command.UnrestrictedAsker})
 	view.Buttons = a.endLockHolderButtons(command.UnrestrictedAsker)
 	if commit := commitLink(a.Set.Commit); commit != nil {
 		view.Commit = commit[0]

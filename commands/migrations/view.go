@@ -51,10 +51,11 @@ func checkReadableSQL(steps []migrate.Step, rule policy.Rule) error {
 	return e
 }
 
-// planView shows the plan: data loss and risks first, then for each file what it does, who waits, and its SQL.
+// planView shows the plan: what changes, data loss and risks, then for each file what it does, who waits, and its SQL.
 func (m migrationPreview) planView() answer.View {
 	view := answer.View{Title: m.title(), Severity: m.severity(), Lead: append(answer.PlainText(m.summarizeRisks()), describeCommit(m.Set.Commit)...)}
 	view.NotChecked = m.listMissingEvidence()
+	m.addChangesToDetails(&view)
 	view.AddSections(m.changedFilesSection())
 	view.AddSections(m.rehearsalFailureSection(), m.dataLossSection(), m.branchConflictSection(), m.riskSection())
 	view.AddSections(m.renameSection(), m.liveCodeSection())
@@ -67,7 +68,6 @@ func (m migrationPreview) planView() answer.View {
 	view.AddSections(m.untriedRowsSection(), m.waitingStepsSection(), m.otherDatabasesSection())
 	view.AddSections(m.requirementSections()...)
 	view.AddSections(m.driftSection())
-	view.AddSections(m.schemaChangeSection())
 	bytesLeft, linesLeft := MaxShownSQLBytes, maxStatementLines
 	for i, s := range m.steps {
 		section := m.stepSection(i, s)

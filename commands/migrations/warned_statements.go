@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/review/harm"
 	"github.com/dbbot/dbbot/ops/sql/script"
@@ -14,14 +13,8 @@ import (
 
 const maxWarnedStatementRunes = 2000
 
-// addPlannedSQL adds the SQL of the files. If that is long, a terminal gets only the statements with a warning.
-func (m migrationPreview) addPlannedSQL(short *answer.View, asker command.Asker) {
-	sql := m.joinRedactedSQL()
-	if !asker.AtTerminal || sqlFitsMessage(sql) {
-		addReadableSQL(short, sql)
-		return
-	}
-
+// addWarnedStatements is for a terminal, which has no thread for long SQL.
+func (m migrationPreview) addWarnedStatements(short *answer.View) {
 	warnings := m.Harms.ListWarnings().WithRepeats()
 	for step, s := range m.steps {
 		for i, statement := range s.Script.Statements {

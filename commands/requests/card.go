@@ -222,6 +222,8 @@ const (
 	EstimateSectionID = "estimated_time"
 	// LockAdviceSectionID marks the advice for that time. It stays if the rehearsal warns, too.
 	LockAdviceSectionID = "lock_advice"
+	// ChangesSectionID marks what a plan changes. In its short form, that follows the warnings and their advice.
+	ChangesSectionID = "what_changes"
 )
 
 // addPlan adds the short form of a plan, and the result of its rehearsal on rows. A problem of the rehearsal comes

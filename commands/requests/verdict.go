@@ -66,7 +66,7 @@ func keepOneColour(card *answer.View) {
 }
 
 // moveHarmsToEnd puts the warnings of a harmful card and their advice above its buttons, because a phone shows the end
-// of a message. A plan has them before its SQL. rehearsal may be nil.
+// of a message. A plan has them before its changes. rehearsal may be nil.
 func moveHarmsToEnd(card *answer.View, plan answer.View, rehearsal *answer.Section) {
 	first := slices.IndexFunc(card.Parts, func(p answer.Part) bool { return severityOf(p.Section) >= ops.Warning })
 	isHarmful := max(plan.Severity, severityOf(rehearsal)) >= ops.Warning // an earlier failure alone is no harm
@@ -74,6 +74,9 @@ func moveHarmsToEnd(card *answer.View, plan answer.View, rehearsal *answer.Secti
 		return
 	}
 
-	count := max(1, slices.IndexFunc(card.Parts[first:], func(p answer.Part) bool { return p.Code != nil }))
+	showsChange := func(p answer.Part) bool {
+		return p.Code != nil || (p.Section != nil && p.Section.ID == ChangesSectionID)
+	}
+	count := max(1, slices.IndexFunc(card.Parts[first:], showsChange))
 	card.Parts = slices.Concat(card.Parts[:first], card.Parts[first+count:], card.Parts[first:first+count])
 }

@@ -48,6 +48,7 @@ type Finding struct {
 	Cause                         Statement
 	Table, Message, Why, SaferSQL string
 	Effect                        Effect
+	Policy                        string // the name of the policy of Before and After
 	Before, After                 string
 	Plural                        Plural
 }

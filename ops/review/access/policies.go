@@ -46,6 +46,7 @@ func (r *review) describePolicyChange(o changedObject, change policyChange) Find
 	policy := *cmp.Or(change.After, change.Before)
 	table, name := schema.DisplayName(o.Key), ops.PrintableName(policy.Name)
 	f := Finding{Table: o.Key, Effect: ChangedPolicy, Before: formatPolicy(change.Before), After: formatPolicy(change.After)}
+	f.Policy = policy.Name
 
 	roles := r.listRolesWithSomeRows(o, policy)
 	switch {

@@ -51,6 +51,7 @@ func (p *planCheck) addResultFindings(steps []ParsedStep, findingsByStep [][]Fin
 		add(Finding{
 			Rule: f.Rule, Level: levelsBySeverity[f.Severity], Table: f.Table, Message: f.Message, Why: f.Why, SaferSQL: f.SaferSQL,
 			Effect: f.Effect, Before: f.Before, After: f.After, Plural: f.Plural,
+			Policy: f.Policy,
 		}, f.Cause)
 	}
 }

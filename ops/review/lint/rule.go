@@ -70,6 +70,7 @@ type Finding struct {
 	AllowReason      string         // why the file allows the finding, which then has no effect; empty if not allowed
 	Effect           access.Effect  // empty for most findings
 	Before, After    string         // the rule of a policy or a part of a view, as SQL; may be empty
+	Policy           string         // the name of that policy
 	Plural           access.Plural
 	Rename           *Rename // nil for most findings
 

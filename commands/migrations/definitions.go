@@ -1,0 +1,219 @@
+package migrations
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/review/definition"
+	"github.com/dbbot/dbbot/ops/review/harm"
+	"github.com/dbbot/dbbot/ops/review/lint/schema"
+)
+
+const (
+	// A card has the lines that differ most. Removed ones come first, but leave some room for added ones.
+	maxDifferenceLines   = 8
+	minAddedLines        = 2
+	maxDifferenceRunes   = 140 // of a line on a card
+	maxDefinitionsOnCard = 4
+
+	// These limit the details, because the request must stay small enough to be stored.
+	maxWholeDifferenceLines = 3000
+	maxWholeDifferenceRunes = 1000
+)
+
+func (m migrationPreview) listChangedDefinitions() []definition.Change {
+	if m.Rehearsal.Comparison == nil {
+		return nil
+	}
+	return m.Rehearsal.Comparison.Definitions
+}
+
+// nameChangedDefinitions returns nil if the files replace and drop none.
+func (m migrationPreview) nameChangedDefinitions() answer.Text {
+	var sentences []string
+	for _, action := range []definition.Action{definition.Replaced, definition.Dropped} {
+		changes := ops.Filter(m.listChangedDefinitions(), func(c definition.Change) bool { return c.Action == action })
+		if names := ops.Map(changes, nameDefinition); len(names) > 0 {
+			sentences = append(sentences, answer.Capitalize(string(action))+": "+ops.JoinNames(names, len(names))+".")
+		}
+	}
+
+	if len(sentences) == 0 {
+		return nil
+	}
+	return answer.PlainText(strings.Join(sentences, " "))
+}
+
+func nameDefinition(c definition.Change) string {
+	name := string(c.Kind) + " " + ops.PrintableName(c.Name)
+	if c.Kind == definition.Policy || c.Kind == definition.Trigger {
+		return name + " on " + schema.DisplayName(c.Key)
+	}
+	return name
+}
+
+func formatDefinitionHeading(c definition.Change) string {
+	heading := answer.Capitalize(nameDefinition(c))
+	if c.NewName != "" {
+		heading += ", now " + ops.PrintableName(c.NewName)
+	}
+
+	switch {
+	case c.Action == definition.Dropped && len(c.Lines) == 0:
+		return heading + " is dropped."
+	case c.Action != definition.Replaced:
+		return heading + " is " + string(c.Action) + ":"
+	case c.IsUnreadable:
+		return heading + ": not compared, because it is not SQL."
+	case len(c.Lines) == 0:
+		return heading + ": the same code, apart from comments, layout and hidden strings."
+	}
+	return heading + ":"
+}
+
+func (m migrationPreview) newDifference(lines []string) answer.Code {
+	title := "Difference from " + answer.ShortName(cmp.Or(m.Target.Environment, m.Target.Database))
+	return answer.Code{Title: title, Text: strings.Join(lines, "\n"), IsAdvice: true}
+}
+
+// formatWholeDifference has no text if no definition changes.
+func (m migrationPreview) formatWholeDifference() answer.Code {
+	var lines []string
+	for _, c := range m.listChangedDefinitions() {
+		lines = append(lines, formatDefinitionHeading(c))
+		for _, line := range c.Lines {
+			lines = append(lines, formatDifferenceLine(line, maxWholeDifferenceRunes))
+		}
+	}
+
+	if omitted := len(lines) - maxWholeDifferenceLines; omitted > 0 {
+		lines = append(lines[:maxWholeDifferenceLines], "… "+ops.FormatCount(omitted, "more line")+", not shown")
+	}
+	return m.newDifference(lines)
+}
+
+func formatDifferenceLine(line definition.Line, maxRunes int) string {
+	return string(line.Sign) + " " + ops.Printable(strings.ReplaceAll(line.Text, "\t", " "), maxRunes)
+}
+
+// excerptDifference is the difference for a card. It has no text if no lines differ, except those that a warning shows.
+func (m migrationPreview) excerptDifference() answer.Code {
+	changes := ops.Filter(m.listChangedDefinitions(), func(c definition.Change) bool {
+		isNamedBySQL := c.Action == definition.Dropped && len(c.Lines) == 0
+		return !isNamedBySQL && !m.isShownByWarning(c)
+	})
+
+	var lines, omittedNames []string
+	var headingCount, omittedLines int
+	for _, excerpt := range selectLines(changes) {
+		omittedLines += excerpt.omittedCount
+		hasOnlyHeading := len(excerpt.Lines) == 0 && excerpt.omittedCount == 0
+		if len(excerpt.Lines) == 0 && (!hasOnlyHeading || headingCount >= maxDefinitionsOnCard) {
+			omittedNames = append(omittedNames, answer.ShortName(excerpt.Name))
+			continue
+		}
+
+		headingCount++
+		lines = append(lines, formatDefinitionHeading(excerpt.Change))
+		for _, line := range excerpt.Lines {
+			lines = append(lines, formatDifferenceLine(line, maxDifferenceRunes))
+		}
+	}
+
+	if omittedLines > 0 || len(omittedNames) > 0 {
+		lines = append(lines, describeOmittedLines(omittedLines, omittedNames))
+	}
+	return m.newDifference(lines)
+}
+
+func describeOmittedLines(count int, names []string) string {
+	switch lines := ops.FormatCount(count, "more line"); {
+	case len(names) == 0:
+		return "… " + lines + " in the full plan"
+	case count == 0:
+		return "… the full plan also has " + answer.JoinFewNames(names)
+	default:
+		return fmt.Sprintf("… %s in the full plan, also of %s", lines, answer.JoinFewNames(names))
+	}
+}
+
+// isShownByWarning reports whether a warning on the card has the old and the new rule of a policy or view.
+func (m migrationPreview) isShownByWarning(c definition.Change) bool {
+	return slices.ContainsFunc(m.Harms.ListWarnings(), func(h harm.Harm) bool {
+		f := h.Finding
+		isSamePolicy := c.Kind == definition.Policy && f.Policy == cmp.Or(c.NewName, c.Name)
+		isSameView := c.Kind == definition.View && f.Policy == ""
+		return f.Before+f.After != "" && f.Table == c.Key && (isSamePolicy || isSameView)
+	})
+}
+
+// definitionExcerpt is a change with only some of its lines.
+type definitionExcerpt struct {
+	definition.Change
+	omittedCount int // of the lines that differ
+}
+
+// rankedLine is a line that differs, with the indexes of its change and of the line in that change.
+type rankedLine struct {
+	definition.Line
+	change, position int
+}
+
+// selectLines keeps the lines that a card has room for, the removed ones first. Changes without such lines come last.
+func selectLines(changes []definition.Change) []definitionExcerpt {
+	excerpts := make([]definitionExcerpt, len(changes))
+	var candidates []rankedLine
+	for i, c := range changes {
+		for position, line := range c.Lines {
+			if line.Sign != definition.Kept {
+				candidates = append(candidates, rankedLine{line, i, position})
+				excerpts[i].omittedCount++
+			}
+		}
+		excerpts[i].Change = c
+		excerpts[i].Lines = nil
+	}
+
+	chosen := chooseHeaviestLines(candidates)
+	slices.SortFunc(chosen, func(a, b rankedLine) int {
+		return cmp.Or(cmp.Compare(b.Sign, a.Sign), cmp.Compare(a.position, b.position)) // "-" sorts after "+"
+	})
+	for _, line := range chosen {
+		excerpts[line.change].Lines = append(excerpts[line.change].Lines, line.Line)
+		excerpts[line.change].omittedCount--
+	}
+
+	hasLines := func(e definitionExcerpt) bool { return len(e.Lines) > 0 }
+	return append(ops.Filter(excerpts, hasLines), slices.DeleteFunc(excerpts, hasLines)...)
+}
+
+// chooseHeaviestLines first takes the removed lines with words that are gone, and then the added lines with new words.
+func chooseHeaviestLines(candidates []rankedLine) (chosen []rankedLine) {
+	slices.SortStableFunc(candidates, func(a, b rankedLine) int { return cmp.Compare(b.Weight, a.Weight) })
+
+	isShown := map[int]bool{} // by the index of a change
+	take := func(limit int, matches func(rankedLine) bool) {
+		candidates = slices.DeleteFunc(candidates, func(line rankedLine) bool {
+			hasRoom := len(chosen) < limit && (isShown[line.change] || len(isShown) < maxDefinitionsOnCard)
+			if !hasRoom || !matches(line) {
+				return false
+			}
+			chosen = append(chosen, line)
+			isShown[line.change] = true
+			return true
+		})
+	}
+
+	isLost := func(line rankedLine) bool { return line.Sign == definition.Removed && line.Weight > 0 }
+	isNew := func(line rankedLine) bool { return line.Sign == definition.Added && line.Weight > 0 }
+	take(maxDifferenceLines-minAddedLines, isLost)
+	take(maxDifferenceLines, func(line rankedLine) bool { return isNew(line) && isShown[line.change] })
+	take(maxDifferenceLines, isLost)
+	take(maxDifferenceLines, isNew)
+	take(maxDifferenceLines, func(rankedLine) bool { return true })
+	return chosen
+}
