@@ -52,6 +52,9 @@ func prepareWorld(t *testing.T, w *worldtest.World, name string, instances int) 
 	case strings.HasPrefix(name, "merge_release"):
 		w.File, w.Shop = "testdata/merge_release.yml", programtest.NewMergedShop(t, databases)
 		w.Vercel.Deploy(w.Shop.NewestBuild(t))
+	case name == "merge_changes.txt":
+		w.File = "testdata/merge_changes.yml"
+		w.Shop = programtest.NewMergedShop(t, databases)
 	case name == "merge_slower.txt":
 		w.File, w.Shop = "testdata/merge.yml", programtest.NewMergedShop(t, databases)
 		w.Shop.CountStatements(t, databases)
