@@ -103,13 +103,14 @@ func listBrokenNamedCalls(before, after []call) (functions []string) {
 	return functions
 }
 
-// listUncalledFunctions returns the dropped functions that no recorded statement names. It returns nothing unless all
-// statements are known. They do not include the calls of procedures.
-func listUncalledFunctions(workload Workload, before, after []call) (functions []string) {
+// findFunctionCallers returns the IDs of the recorded statements that name each dropped function. It returns nothing
+// unless all statements are known. They do not include the calls of procedures.
+func findFunctionCallers(workload Workload, before, after []call) map[string][]int64 {
 	if len(workload.listActiveRoles()) == 0 {
 		return nil
 	}
 
+	callers := map[string][]int64{}
 	for i, c := range after {
 		if !c.failsSince(before[i]) || !c.isFunction {
 			continue
@@ -117,11 +118,12 @@ func listUncalledFunctions(workload Workload, before, after []call) (functions [
 
 		isDropped := c.outcome.err.Code == pgerrcode.UndefinedFunction && !c.wasPrepared()
 		namesIt := func(s RecordedStatement) bool { return probe.HasWord(s.Text, c.function) }
-		if isDropped && !slices.ContainsFunc(workload.Statements, namesIt) {
-			functions = appendNew(functions, c.function)
+		if isDropped {
+			naming := ops.Filter(workload.Statements, namesIt)
+			callers[c.function] = ops.Map(naming, func(s RecordedStatement) int64 { return s.ID })
 		}
 	}
-	return functions
+	return callers
 }
 
 func (c call) failsSince(before call) bool {

@@ -97,7 +97,7 @@ func (s *Snapshot) CompareWithPresent(ctx context.Context, conn *pgx.Conn) (Repo
 	report.ActiveRoles = s.application.Workload.listActiveRoles()
 	report.Findings = findDroppedData(s.tables, after.tables)
 	report.BrokenNamedCalls = listBrokenNamedCalls(s.calls, after.calls)
-	report.UncalledFunctions = listUncalledFunctions(s.application.Workload, s.calls, after.calls)
+	report.FunctionCallers = findFunctionCallers(s.application.Workload, s.calls, after.calls)
 
 	s.addFailures(&report, listBrokenCalls(s.calls, after.calls), after.probes.ListNewFailures(s.probes))
 	report.RowChanges, report.UntriedCode = after.probes.ListRowChanges(s.probes), after.probes.ListUntried(s.probes, changedTables)

@@ -95,8 +95,11 @@ func (t tablePair) compareAcceptedValues(report *Report, workload Workload, outc
 
 	uses := findTableUses(workload, t.before.Key)
 	for _, c := range required {
-		if t.checkInsertsFill(c, uses, outcomes) {
-			report.FilledColumns = append(report.FilledColumns, string(t.after.Key)+"."+c.Name)
+		switch column := t.checkInserts(c, workload, uses, outcomes); {
+		case len(column.OmittingIDs) > 0:
+			report.OmittedColumns = append(report.OmittedColumns, column)
+		case len(column.FillingIDs) > 0:
+			report.FilledColumns = append(report.FilledColumns, column.Key)
 		}
 	}
 
@@ -213,23 +216,30 @@ func listLiveUses(workload Workload, table TableKey) (uses []access.Use) {
 	return uses
 }
 
-// checkInsertsFill reports whether there are INSERTs, and all of them give the column a value. The others get an error.
-func (t tablePair) checkInsertsFill(c catalog.Column, uses []tableUse, outcomes []outcome) bool {
-	hasInserts, fillAll := false, true
+// checkInserts finds out which INSERTs give the column a value. The others get an error.
+func (t tablePair) checkInserts(
+	c catalog.Column, workload Workload, uses []tableUse, outcomes []outcome,
+) lint.OmittedColumn {
+	found := lint.OmittedColumn{Key: string(t.after.Key) + "." + c.Name}
 	for _, use := range uses {
-		hasInserts = hasInserts || len(use.inserts) > 0
-		if !slices.ContainsFunc(use.inserts, func(insert *pg.InsertStmt) bool { return t.omitsColumn(insert, c) }) {
+		if len(use.inserts) == 0 {
 			continue
 		}
 
-		fillAll = false
+		id := workload.Statements[use.statement].ID
+		if !slices.ContainsFunc(use.inserts, func(insert *pg.InsertStmt) bool { return t.omitsColumn(insert, c) }) {
+			found.FillingIDs = append(found.FillingIDs, id)
+			continue
+		}
+
+		found.OmittingIDs = append(found.OmittingIDs, id)
 		if result := &outcomes[use.statement]; result.err == nil {
 			column := Object{t.after.Key, c.Name}
 			message := fmt.Sprintf("it gives no value for %s, which is now required", column)
 			result.err = &ServerError{Code: pgerrcode.NotNullViolation, Message: message, Cause: column}
 		}
 	}
-	return hasInserts && fillAll
+	return found
 }
 
 // omitsColumn also returns true for DEFAULT, which Drizzle sends for each column that the code leaves out.

@@ -66,8 +66,8 @@ func (p *planCheck) explainHarmlessCalls(f Finding, c *Comparison) string {
 		return "The policies and functions that called it no longer do."
 	case p.schema.ExposesNewTables && !slices.Contains(c.BrokenNamedCalls, f.Name):
 		return "Only calls by position fail, and Supabase's API names the arguments."
-	case slices.Contains(c.UncalledFunctions, f.Name):
-		return "No recorded statement calls it. Check code that runs rarely."
+	case c.isUncalled(f.Name):
+		return "No live statement calls it. Check code that runs rarely."
 	}
 	return ""
 }

@@ -38,11 +38,28 @@ type Comparison struct {
 	// Findings are about dropped values, broken calls and triggers, enums, sequences and views. They have no position yet.
 	Findings      []Finding
 	LostIndexes   []LostIndex
-	FilledColumns []string // as "public.orders.note": a default, a trigger or all recorded INSERTs give them a value
+	FilledColumns []string // as "public.orders.note": a default, a trigger or all live INSERTs give them a value
 	UnnamedDrops  []string // objects that are gone although no statement names them, for example "policy orders.own"
 
-	BrokenNamedCalls  []string // those of the broken functions that also fail for callers who name the arguments
-	UncalledFunctions []string // those of the dropped functions that no recorded statement names
+	OmittedColumns []OmittedColumn
+
+	BrokenNamedCalls []string // those of the broken functions that also fail for callers who name the arguments
+
+	// FunctionCallers has the IDs of the live statements that name each dropped function. It is empty if some
+	// statements are unknown.
+	FunctionCallers map[string][]int64
+}
+
+// OmittedColumn is a newly required column that some recorded INSERTs leave out.
+type OmittedColumn struct {
+	Key                     string // as in FilledColumns
+	OmittingIDs, FillingIDs []int64
+}
+
+// isUncalled reports whether the statements prove that nobody calls a dropped function.
+func (c *Comparison) isUncalled(function string) bool {
+	callers, areKnown := c.FunctionCallers[function]
+	return areKnown && len(callers) == 0
 }
 
 // StillWorks reports whether a required column gets a value in each INSERT. Without a table, it reports whether all old calls of a
