@@ -35,7 +35,7 @@ func (m migrationPreview) comparisonSections() []*answer.Section {
 	restrictions := answer.NonEmptyLines(ops.Map(report.Restrictions, compare.Restriction.DescribeRisk)...)
 	furtherLines := ops.Map(report.Statements.Retyped, describeRetypedStatement)
 	for _, s := range m.EarlierFailures {
-		furtherLines = append(furtherLines, describeFailingStatements(s))
+		furtherLines = append(furtherLines, describeEarlierStatements([]compare.LiveStatement{s}))
 	}
 
 	return []*answer.Section{
@@ -43,7 +43,7 @@ func (m migrationPreview) comparisonSections() []*answer.Section {
 		m.liveStatementsSection(*report),
 		m.uncheckedValuesSection(m.Harms.OfDetector(harm.Restrictions).WorstLevel(), restrictions),
 		fillSection(keys, listMessages(m.Harms.OfDetector(harm.Catalogue).ListWarnings())),
-		m.earlierStatementsSection(),
+		m.earlierStatementsSummary(),
 		m.notTriedSection(),
 		fillSection(further, furtherLines),
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
@@ -15,18 +14,19 @@ import (
 	"github.com/dbbot/dbbot/ops/trend"
 )
 
-// readLiveCode adds to the live releases how often each statement had run before them.
-func (t Tools) readLiveCode(ctx context.Context, target ops.Target) review.LiveCode {
-	code := t.readLiveApps(ctx, target)
-	if t.Readings == nil || code.Since.IsZero() {
-		return code
+// readStatementReadings returns nothing if it cannot read them. All recorded statements then count as live.
+func (t Tools) readStatementReadings(ctx context.Context, target ops.Target) []trend.StatementReading {
+	if t.Readings == nil {
+		return nil
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, optionalReadTimeout)
 	defer cancel()
-	history, _ := t.Readings.ListAllStatementReadings(ctx, target.Database) // without them, all calls count as live
-	code.Reading, _ = trend.FindReadingAtRelease(history, code.Since, time.Now())
-	return code
+	readings, err := t.Readings.ListAllStatementReadings(ctx, target.Database)
+	if err != nil {
+		return nil
+	}
+	return readings
 }
 
 // readLiveApps omits the applications of the database that have no release yet.

@@ -38,7 +38,7 @@ func (m migrationPreview) adviceParagraph() *answer.Section {
 	case advice != "":
 	case len(m.Harms.OfDetector(harm.Catalogue).ListWarnings()) > 0:
 		advice = "Drop the unique key only after a release that does not need it."
-	case len(m.Harms.OfKind(harm.BreaksOlderCode).OfDetector(harm.Statements)) > 0 && mayBeOutdated:
+	case len(m.Harms.OfKind(harm.BreaksOlderCode).OfDetector(harm.Statements).ListWarnings()) > 0 && mayBeOutdated:
 		advice = "These calls may come from earlier releases, so check the live one."
 	}
 	paragraph := answer.Paragraph(ops.NoSeverity)

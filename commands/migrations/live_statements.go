@@ -1,8 +1,11 @@
 package migrations
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
@@ -73,16 +76,58 @@ func (m migrationPreview) listAmbiguousEmbeddings() []lint.Finding {
 	return ops.Filter(m.FindingsOfLevel(lint.Note), isEmbedding)
 }
 
-// earlierStatementsSection counts the failing statements of earlier releases. A job that runs rarely may still send them.
+// earlierStatementsSection names the failing statements that are no longer sent, for the card. It may be nil.
 func (m migrationPreview) earlierStatementsSection() *answer.Section {
+	const maxLines = 2
 	if len(m.EarlierFailures) == 0 {
 		return nil
 	}
-	return &answer.Section{
-		ID: "earlier_statements", Title: "Earlier releases",
-		Summary: answer.Textf("%s would fail. dbbot has seen no call from the release that is live since %v.",
-			ops.FormatCount(len(m.EarlierFailures), "old statement"), answer.MomentSpan(m.LiveCode.Since)),
+
+	byCalls := func(a, b compare.LiveStatement) int { return cmp.Compare(b.Calls, a.Calls) }
+	failing := slices.SortedStableFunc(slices.Values(m.EarlierFailures), byCalls)
+	lines := ops.Map(ops.GroupBy(failing, compare.LiveStatement.IdentifyFailure), describeEarlierStatements)
+	lines = answer.TruncateLines(maxLines, lines, moreInDetails)
+	return answer.Paragraph(ops.NoSeverity, append(lines, m.adviseOnEarlierStatements())...)
+}
+
+// earlierStatementsSummary counts these statements, for the details. It may be nil.
+func (m migrationPreview) earlierStatementsSummary() *answer.Section {
+	if len(m.EarlierFailures) == 0 {
+		return nil
 	}
+
+	count := ops.FormatCount(len(m.EarlierFailures), "old statement")
+	summary := answer.Textf("%s would fail. %v", count, m.adviseOnEarlierStatements())
+	return &answer.Section{ID: "earlier_statements", Title: "Earlier releases", Summary: summary}
+}
+
+// adviseOnEarlierStatements mentions the release only if no reading has a later call.
+func (m migrationPreview) adviseOnEarlierStatements() answer.Text {
+	advice := "Check that no rare job, such as a monthly one, still sends " +
+		ops.Plural(len(m.EarlierFailures), "it.", "them.")
+	since := m.LiveCode.Since
+	mayBeOfRelease := func(s compare.LiveStatement) bool {
+		return s.LastCall.Before.After(since) && s.LastCall.Before.After(m.LiveCode.Reading.At)
+	}
+	if since.IsZero() || slices.ContainsFunc(m.EarlierFailures, mayBeOfRelease) {
+		return answer.PlainText(advice)
+	}
+
+	const format = "dbbot has seen no call from the release that is live since %v. %s"
+	return answer.Textf(format, answer.MomentSpan(since), advice)
+}
+
+// describeEarlierStatements shows the first of the statements that fail for the same cause. Its time is true of all.
+func describeEarlierStatements(statements []compare.LiveStatement) answer.Text {
+	s := statements[0]
+	times := ops.Map(statements, func(s compare.LiveStatement) time.Time { return s.LastCall.Before })
+	usage := answer.PlainText(answer.ShortName(s.Role))
+	if !slices.ContainsFunc(times, time.Time.IsZero) {
+		usage = answer.Textf("%v, no call since %v", usage, answer.MomentSpan(slices.MaxFunc(times, time.Time.Compare)))
+	}
+
+	reason := formatServerError(s.Error.Message, s.Error.Code)
+	return answer.Textf("%v%s (%v) would fail: %s.", statementSpan(s), countOthers(statements), usage, reason)
 }
 
 // listUnprovenRestrictions returns the lines of a card about values that may be refused, as far as no warning has them.
@@ -109,13 +154,16 @@ func (m migrationPreview) uncheckedValuesSection(severity ops.Severity, restrict
 
 // describeFailingStatements shows the first of the statements that fail for the same cause, and counts the others.
 func describeFailingStatements(statements ...compare.LiveStatement) answer.Text {
-	s, others := statements[0], ""
-	if len(statements) > 1 {
-		others = " and " + ops.FormatCount(len(statements)-1, "other")
-	}
-
+	s, others := statements[0], countOthers(statements)
 	reason := formatServerError(s.Error.Message, s.Error.Code)
 	return answer.Textf("%v (%v)%s will fail: %s.", statementSpan(s), describeUsage(s), others, reason)
+}
+
+func countOthers(statements []compare.LiveStatement) string {
+	if len(statements) == 1 {
+		return ""
+	}
+	return " and " + ops.FormatCount(len(statements)-1, "other")
 }
 
 func describeRetypedStatement(s compare.LiveStatement) answer.Text {
@@ -132,12 +180,25 @@ func statementSpan(s compare.LiveStatement) answer.Span {
 	return answer.LiteralSpan(ops.Printable(sql, maxLiveStatementRunes))
 }
 
+// minShownPause is the time without a call after which an average rate would mislead.
+const minShownPause = time.Hour
+
 func describeUsage(s compare.LiveStatement) answer.Text {
 	role := answer.ShortName(s.Role)
-	if s.Calls > 1 && s.CallsPerMinute >= 1 {
-		return answer.Textf("%s, %s a minute", role, answer.FormatGroupedCount(int64(s.CallsPerMinute+0.5), "call"))
+	switch last := s.LastCall; {
+	case !last.Before.IsZero() && time.Since(last.Before) >= minShownPause:
+		return answer.Textf("%s, no call since %v", role, answer.MomentSpan(last.Before))
+	case !last.After.IsZero():
+		return answer.Textf("%s, %v, last call after %v", role, describeCalls(s), answer.MomentSpan(last.After))
 	}
-	return answer.Textf("%s, %s since %v", role, answer.FormatGroupedCount(s.Calls, "call"), answer.MomentSpan(s.Since))
+	return answer.Textf("%s, %v", role, describeCalls(s))
+}
+
+func describeCalls(s compare.LiveStatement) answer.Text {
+	if s.Calls > 1 && s.CallsPerMinute >= 1 {
+		return answer.Textf("%s a minute", answer.FormatGroupedCount(int64(s.CallsPerMinute+0.5), "call"))
+	}
+	return answer.Textf("%s since %v", answer.FormatGroupedCount(s.Calls, "call"), answer.MomentSpan(s.Since))
 }
 
 func formatServerError(message, code string) string {

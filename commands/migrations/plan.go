@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/review"
 	"github.com/dbbot/dbbot/ops/review/harm"
+	"github.com/dbbot/dbbot/ops/trend"
 )
 
 // PlanCommand shows what migrate up would do, without creating a request.
@@ -109,7 +110,9 @@ func (t Tools) previewAndRehearseMigration(
 		Steps: a.steps, Database: session, CanRehearse: t.Rehearsals.CanRehearse(a.Target.Database),
 		IsReaderOnly: wanted.skipsRehearsal, DistrustReason: t.findDistrustReason(ctx, a.DatabaseMigrations, wanted),
 		WaitingSteps: a.waitingSteps, IsNewDatabase: a.Status.IsNewDatabase(),
-		ReadLiveCode: sync.OnceValue(func() review.LiveCode { return t.readLiveCode(ctx, wanted.target) }),
+		ReadLiveCode: sync.OnceValue(func() review.LiveCode { return t.readLiveApps(ctx, wanted.target) }),
+
+		ReadStatementReadings: func() []trend.StatementReading { return t.readStatementReadings(ctx, wanted.target) },
 	}
 	if wanted.revision == "" {
 		request.Origin = review.Merged

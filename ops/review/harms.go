@@ -137,7 +137,7 @@ func (r Result) listComparedHarms() (found harm.List) {
 	}
 
 	found = ListProbedHarms(report.AccessFailures)
-	found = append(found, listStatementHarms(r.LiveFailures, found)...)
+	found = append(found, r.listFailureHarms(found)...)
 	for _, key := range report.LostKeys {
 		h := newComparedHarm(harm.Catalogue, key.Object(), key.DescribeFailure())
 		h.Level = ops.Warning
@@ -186,17 +186,26 @@ func ListProbedHarms(failures []compare.AccessFailure) (found harm.List) {
 	return found
 }
 
-// listStatementHarms has one harm for each cause. It has none if every statement ran only once.
-func listStatementHarms(failing []compare.LiveStatement, probed harm.List) (found harm.List) {
-	if !slices.ContainsFunc(failing, compare.LiveStatement.IsRepeated) {
-		return nil
+// listFailureHarms warns only about live statements. The others still show that the files break older code, which
+// matters for a revert or a rollback. Statements that all ran only once show nothing.
+func (r Result) listFailureHarms(probed harm.List) harm.List {
+	switch {
+	case slices.ContainsFunc(r.LiveFailures, compare.LiveStatement.IsRepeated):
+		live := listStatementHarms(r.LiveFailures, ops.Warning, probed)
+		return append(live, listStatementHarms(r.EarlierFailures, ops.NoSeverity, probed)...)
+	case slices.ContainsFunc(r.EarlierFailures, compare.LiveStatement.IsRepeated):
+		return listStatementHarms(slices.Concat(r.LiveFailures, r.EarlierFailures), ops.NoSeverity, probed)
 	}
+	return nil
+}
 
+// listStatementHarms has one harm for each cause.
+func listStatementHarms(failing []compare.LiveStatement, level ops.Severity, probed harm.List) (found harm.List) {
 	byCalls := func(a, b compare.LiveStatement) int { return cmp.Compare(b.Calls, a.Calls) }
 	failing = slices.SortedStableFunc(slices.Values(failing), byCalls)
 	for _, group := range ops.GroupBy(failing, compare.LiveStatement.IdentifyFailure) {
 		h := harm.Harm{
-			Kind: harm.BreaksOlderCode, Object: group[0].Error.Cause, Level: ops.Warning,
+			Kind: harm.BreaksOlderCode, Object: group[0].Error.Cause, Level: level,
 			Evidence: harm.Observed, Detector: harm.Statements, Finding: newFinding(anyStep, ""), Statements: group,
 		}
 		hasSameError := func(other harm.Harm) bool { return other.AccessFailures[0].Error == group[0].Error }

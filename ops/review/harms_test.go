@@ -8,14 +8,27 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/review/compare"
 	"github.com/dbbot/dbbot/ops/review/harm"
+	"github.com/dbbot/dbbot/ops/trend"
 )
 
 func reviewWithFailure(t *testing.T, sql string, failing compare.LiveStatement, code LiveCode) Result {
 	t.Helper()
 	report := compare.Report{Statements: compare.StatementReport{Failing: []compare.LiveStatement{failing}}}
+	readings := []trend.StatementReading{code.Reading}
+	if code.Reading.At.IsZero() {
+		readings = nil
+	}
+	return reviewWithReadings(t, sql, report, LiveCode{Apps: code.Apps, Since: code.Since}, readings)
+}
+
+func reviewWithReadings(
+	t *testing.T, sql string, report compare.Report, code LiveCode, readings []trend.StatementReading,
+) Result {
+	t.Helper()
 	result, err := Run(t.Context(), Request{
 		Steps: parseFile(sql, false), Database: &fakeDatabase{report: &report}, CanRehearse: true,
-		ReadLiveCode: func() LiveCode { return code },
+		ReadLiveCode:          func() LiveCode { return code },
+		ReadStatementReadings: func() []trend.StatementReading { return readings },
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -83,7 +96,7 @@ func TestStatementsWithOneCauseAreOneHarm(t *testing.T) {
 		failing = append(failing, s)
 	}
 
-	if got := listStatementHarms(failing, nil); len(got) != 1 || len(got[0].Statements) != len(failing) {
+	if got := listStatementHarms(failing, ops.Warning, nil); len(got) != 1 || len(got[0].Statements) != len(failing) {
 		t.Errorf("got %+v, want one harm with all statements", got)
 	}
 }

@@ -9,11 +9,11 @@ import (
 	"github.com/dbbot/dbbot/ops/trend"
 )
 
-// LiveCode describes the releases that run now. With the zero value, every recorded statement counts as live.
+// LiveCode describes the releases that run now. The zero value means that dbbot sees no release.
 type LiveCode struct {
 	Apps    []LiveApp
 	Since   time.Time              // of the newest release; zero if unknown
-	Reading trend.StatementReading // see trend.FindReadingAtRelease; zero if there is none
+	Reading trend.StatementReading // at that release, if a statement fails; zero if there is none
 }
 
 // LiveApp is the live release of an application.
@@ -37,7 +37,9 @@ func (l LiveCode) ListAppsOlderThan(migrations ...string) (names []string) {
 // splitStatements returns the statements that were sent since the release, with their calls since then, and the others.
 func (r Result) splitStatements(failing []compare.LiveStatement) (live, earlier []compare.LiveStatement) {
 	reading, since := r.LiveCode.Reading, r.LiveCode.Since
-	isNotLive := func(s lint.ParsedStep) bool { return len(r.LiveCode.ListAppsOlderThan(s.Step.Migration.Name)) > 0 }
+	isNotLive := func(s lint.ParsedStep) bool {
+		return !s.IsWaiting && len(r.LiveCode.ListAppsOlderThan(s.Step.Migration.Name)) > 0
+	}
 	awaitsReading := reading.At.Before(since) && time.Since(since) < trend.MaxReadingDelay
 	if awaitsReading && !slices.ContainsFunc(r.TracedSteps, isNotLive) { // the migrations have waited for this release
 		return nil, failing

@@ -35,7 +35,7 @@ type Evidence struct {
 	WorkByStep  [][]lint.StatementWork // the work of each statement, after the statements before it
 
 	BreakingChanges               []breaking.Change       // see findBreakingChanges
-	LiveFailures, EarlierFailures []compare.LiveStatement // see LiveCode
+	LiveFailures, EarlierFailures []compare.LiveStatement // see classifyFailures
 
 	LiveCode      LiveCode
 	isNewDatabase bool

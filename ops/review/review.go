@@ -27,6 +27,7 @@ import (
 	"github.com/dbbot/dbbot/ops/review/lint"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/review/rehearse"
+	"github.com/dbbot/dbbot/ops/trend"
 )
 
 // Database is a session in the real database.
@@ -61,6 +62,8 @@ type Request struct {
 
 	// ReadLiveCode is called after the rehearsal, so that the caller can ask its hosts meanwhile. It may be nil.
 	ReadLiveCode func() LiveCode
+	// ReadStatementReadings returns the oldest reading first, and is called only if a statement fails. It may be nil.
+	ReadStatementReadings func() []trend.StatementReading
 
 	IsNewDatabase  bool   // it has neither migrations nor tables
 	CanRehearse    bool   // a rehearsal is configured
@@ -75,12 +78,6 @@ func Run(ctx context.Context, request Request) (Result, error) {
 		return Result{}, err
 	}
 
-	if request.ReadLiveCode != nil {
-		r.LiveCode = request.ReadLiveCode()
-	}
-	if report := r.Rehearsal.Comparison; report != nil {
-		r.LiveFailures, r.EarlierFailures = r.splitStatements(report.Statements.Failing)
-	}
 	r.maskOldRules()
 	r.BreakingChanges = r.findBreakingChanges()
 	r.Harms = r.listHarms()
@@ -94,6 +91,7 @@ func collectEvidence(ctx context.Context, request Request) (Result, error) {
 	if request.Database == nil {
 		r.Facts = schema.FolderFacts(request.Tool.Definition().ImpliesSupabase)
 		r.Facts.Tool = request.Tool
+		r.LiveCode = request.readLiveCode()
 		r.Findings = lint.CheckHistory(lint.ParseSteps(request.EarlierSteps), [][]lint.ParsedStep{r.TracedSteps}, r.Facts)
 		return r, nil
 	}
@@ -123,6 +121,8 @@ func collectEvidence(ctx context.Context, request Request) (Result, error) {
 	}
 	r.Facts, r.Unchecked.FactsErr = facts, err
 
+	r.LiveCode = request.readLiveCode()
+	r.classifyFailures(request.ReadStatementReadings)
 	r.Findings, r.WorkByStep = lint.CheckAndEstimate(r.TracedSteps, r.Facts)
 	r.TracedSteps = r.TracedSteps[len(waiting):]
 	r.Rehearsal.RemoveWaitingSteps(waiting)
@@ -135,6 +135,13 @@ func collectEvidence(ctx context.Context, request Request) (Result, error) {
 // ToParsedSteps returns what the linter and the rehearsals need of the steps.
 func ToParsedSteps(steps []apply.PreparedStep) []lint.ParsedStep {
 	return ops.Map(steps, func(s apply.PreparedStep) lint.ParsedStep { return lint.ParsedStep{Step: s.Step, Script: s.Script} })
+}
+
+func (r Request) readLiveCode() LiveCode {
+	if r.ReadLiveCode == nil {
+		return LiveCode{}
+	}
+	return r.ReadLiveCode()
 }
 
 func (r Request) findReasonAgainstRehearsal() string {

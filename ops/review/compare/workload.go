@@ -18,6 +18,7 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/review/probe"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
+	"github.com/dbbot/dbbot/ops/trend"
 )
 
 const (
@@ -42,6 +43,9 @@ type Workload struct {
 
 	PreferredNames []string // see ReadWorkload
 	UnlistedCount  int      // statements beyond the limits that contain one of these names
+
+	TemporaryNames []string // of the temporary tables and views that sessions have created, in lower case
+	obsoleteRoles  []string // see removeObsoleteStatements
 }
 
 // countUnknownUses returns how many statements may use the tables, although dbbot does not have their texts.
@@ -67,6 +71,9 @@ func (w Workload) listActiveRoles() []string {
 	}
 
 	roles := ops.Map(w.Statements, func(s RecordedStatement) string { return s.Role })
+	if len(roles) > 0 {
+		roles = append(roles, w.obsoleteRoles...)
+	}
 	return slices.Compact(slices.Sorted(slices.Values(roles)))
 }
 
@@ -151,12 +158,15 @@ type StatementReport struct {
 	Retyped      []LiveStatement // they still work, but their parameters or results have other types
 	HiddenCount  int             // see Workload
 	UnreadReason string
+
+	Recorded []RecordedStatement // the present workload, see UpdateUsage
 }
 
 // LiveStatement is a statement of the application that the migration affects.
 type LiveStatement struct {
 	RecordedStatement
-	Error ServerError // zero if the statement still works
+	Error    ServerError    // zero if the statement still works
+	LastCall trend.LastCall // package review finds it for failing statements
 }
 
 // IdentifyFailure is equal for statements with the same cause. Without a known cause, they need the same error.
@@ -200,8 +210,9 @@ func compareStatements(workload Workload, before, after []outcome, changedTables
 	return report
 }
 
-// UpdateUsage gives the failing statements of a stored report their present numbers of calls.
+// UpdateUsage gives the statements of a stored report their present numbers of calls.
 func (s *StatementReport) UpdateUsage(workload Workload) {
+	s.Recorded = workload.Statements
 	s.Failing = slices.Clone(s.Failing)
 	for i, failing := range s.Failing {
 		isSame := func(r RecordedStatement) bool { return r.ID == failing.ID && r.Role == failing.Role }

@@ -1,0 +1,70 @@
+package migrations_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/review/compare"
+	"github.com/dbbot/dbbot/ops/trend"
+)
+
+type fakeReadings struct {
+	readings []trend.StatementReading
+	err      error
+}
+
+func (f fakeReadings) ListAllStatementReadings(context.Context, string) ([]trend.StatementReading, error) {
+	return f.readings, f.err
+}
+
+func TestCardSaysWhenFailingStatementWasLastCalled(t *testing.T) {
+	failing := frequentStatement
+	failing.ID = 7
+	failing.CallsOfAllRoles = failing.Calls
+	working := compare.RecordedStatement{ID: 8, Usage: failing.Usage}
+
+	const statement = "SELECT phone FROM customers WHERE id = $1 "
+	for name, tt := range map[string]struct {
+		age        time.Duration
+		laterCalls int64
+		err        error
+		want       ops.Severity
+		wantText   string // TIME is that of the reading
+	}{
+		"stopped":    {48 * time.Hour, 0, nil, ops.OK, "(web, no call since TIME) would fail: column"},
+		"paused":     {3 * time.Hour, 0, nil, ops.Warning, "(web, no call since TIME) will fail"},
+		"sent":       {time.Hour, 9, nil, ops.Warning, "(web, 40 calls a minute, last call after TIME) will fail"},
+		"just read":  {time.Second, 0, nil, ops.Warning, "(web, 40 calls a minute) will fail"},
+		"unreadable": {48 * time.Hour, 0, errors.New("down"), ops.Warning, "(web, 40 calls a minute) will fail"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newComparedFixture(t, "SELECT 1;", compare.Report{Statements: compare.StatementReport{
+				Total:    2,
+				Checked:  2,
+				Failing:  []compare.LiveStatement{failing},
+				Recorded: []compare.RecordedStatement{working},
+			}})
+			reading := trend.StatementReading{
+				At:    time.Now().Add(-tt.age),
+				Calls: map[int64]int64{failing.ID: failing.Calls - tt.laterCalls, working.ID: 5},
+			}
+			s.Tools.Readings = fakeReadings{[]trend.StatementReading{reading}, tt.err}
+
+			view := s.Plan(t, "migrate up orders").View
+			if view.Severity != tt.want {
+				t.Errorf("severity = %s, want %s", view.Severity, tt.want)
+			}
+
+			moment := answer.Text{answer.MomentSpan(reading.At)}.String()
+			want := statement + strings.ReplaceAll(tt.wantText, "TIME", moment)
+			if card := view.Short.FormatText(); !strings.Contains(card, want) {
+				t.Errorf("card =\n%s\nwant %q", card, want)
+			}
+		})
+	}
+}
