@@ -79,7 +79,11 @@ type Snapshot struct {
 
 // TakeSnapshot examines the database before the migration. It changes nothing.
 func TakeSnapshot(ctx context.Context, conn *pgx.Conn, application Application) (*Snapshot, error) {
-	return takeSnapshot(ctx, conn, application, nil)
+	s, err := takeSnapshot(ctx, conn, application, nil)
+	if err != nil {
+		return nil, err
+	}
+	return s, s.removeObsoleteStatements(ctx, conn)
 }
 
 // CompareWithPresent examines the database again, after the migration. It changes nothing.
