@@ -33,7 +33,7 @@ func (m migrationPreview) adviceParagraph() *answer.Section {
 	}
 
 	advice, buttons := m.adviseOnOrder()
-	mayBeOutdated := !m.LiveCode.Reading.At.After(m.LiveCode.Since)
+	mayBeOutdated := m.mayHaveOutdatedCalls()
 	switch {
 	case advice != "":
 	case len(m.Harms.OfDetector(harm.Catalogue).ListWarnings()) > 0:

@@ -76,18 +76,23 @@ func (m migrationPreview) listAmbiguousEmbeddings() []lint.Finding {
 	return ops.Filter(m.FindingsOfLevel(lint.Note), isEmbedding)
 }
 
-// earlierStatementsSection names the failing statements that are no longer sent, for the card. It may be nil.
+// earlierStatementsSection names the failing statements that are no longer sent, for the card. It omits those whose
+// cause has a warning about a live statement, and may be nil.
 func (m migrationPreview) earlierStatementsSection() *answer.Section {
 	const maxLines = 2
-	if len(m.EarlierFailures) == 0 {
+	warnings := m.Harms.OfDetector(harm.Statements).ListWarnings()
+	failing := ops.Filter(m.EarlierFailures, func(s compare.LiveStatement) bool {
+		hasSameCause := func(h harm.Harm) bool { return h.Statements[0].IdentifyFailure() == s.IdentifyFailure() }
+		return !slices.ContainsFunc(warnings, hasSameCause)
+	})
+	if len(failing) == 0 {
 		return nil
 	}
 
-	byCalls := func(a, b compare.LiveStatement) int { return cmp.Compare(b.Calls, a.Calls) }
-	failing := slices.SortedStableFunc(slices.Values(m.EarlierFailures), byCalls)
+	slices.SortStableFunc(failing, func(a, b compare.LiveStatement) int { return cmp.Compare(b.Calls, a.Calls) })
 	lines := ops.Map(ops.GroupBy(failing, compare.LiveStatement.IdentifyFailure), describeEarlierStatements)
 	lines = answer.TruncateLines(maxLines, lines, moreInDetails)
-	return answer.Paragraph(ops.NoSeverity, append(lines, m.adviseOnEarlierStatements())...)
+	return answer.Paragraph(ops.NoSeverity, append(lines, m.adviseOnEarlierStatements(failing))...)
 }
 
 // earlierStatementsSummary counts these statements, for the details. It may be nil.
@@ -97,19 +102,18 @@ func (m migrationPreview) earlierStatementsSummary() *answer.Section {
 	}
 
 	count := ops.FormatCount(len(m.EarlierFailures), "old statement")
-	summary := answer.Textf("%s would fail. %v", count, m.adviseOnEarlierStatements())
+	summary := answer.Textf("%s would fail. %v", count, m.adviseOnEarlierStatements(m.EarlierFailures))
 	return &answer.Section{ID: "earlier_statements", Title: "Earlier releases", Summary: summary}
 }
 
 // adviseOnEarlierStatements mentions the release only if no reading has a later call.
-func (m migrationPreview) adviseOnEarlierStatements() answer.Text {
-	advice := "Check that no rare job, such as a monthly one, still sends " +
-		ops.Plural(len(m.EarlierFailures), "it.", "them.")
+func (m migrationPreview) adviseOnEarlierStatements(failing []compare.LiveStatement) answer.Text {
+	advice := "Check that no rare job, such as a monthly one, still sends " + ops.Plural(len(failing), "it.", "them.")
 	since := m.LiveCode.Since
 	mayBeOfRelease := func(s compare.LiveStatement) bool {
 		return s.LastCall.Before.After(since) && s.LastCall.Before.After(m.LiveCode.Reading.At)
 	}
-	if since.IsZero() || slices.ContainsFunc(m.EarlierFailures, mayBeOfRelease) {
+	if since.IsZero() || slices.ContainsFunc(failing, mayBeOfRelease) {
 		return answer.PlainText(advice)
 	}
 
@@ -154,7 +158,8 @@ func (m migrationPreview) uncheckedValuesSection(severity ops.Severity, restrict
 
 // describeFailingStatements shows the first of the statements that fail for the same cause, and counts the others.
 func describeFailingStatements(statements ...compare.LiveStatement) answer.Text {
-	s, others := statements[0], countOthers(statements)
+	s := statements[0]
+	others := countOthers(statements)
 	reason := formatServerError(s.Error.Message, s.Error.Code)
 	return answer.Textf("%v (%v)%s will fail: %s.", statementSpan(s), describeUsage(s), others, reason)
 }
@@ -182,6 +187,16 @@ func statementSpan(s compare.LiveStatement) answer.Span {
 
 // minShownPause is the time without a call after which an average rate would mislead.
 const minShownPause = time.Hour
+
+// mayHaveOutdatedCalls reports whether the calls of the failing statements may all come from earlier releases.
+func (m migrationPreview) mayHaveOutdatedCalls() bool {
+	if !m.LiveCode.Since.IsZero() {
+		return !m.LiveCode.Reading.At.After(m.LiveCode.Since)
+	}
+
+	isStillSent := func(s compare.LiveStatement) bool { return time.Since(s.LastCall.After) < minShownPause }
+	return !slices.ContainsFunc(m.LiveFailures, isStillSent)
+}
 
 func describeUsage(s compare.LiveStatement) answer.Text {
 	role := answer.ShortName(s.Role)

@@ -68,3 +68,34 @@ func TestCardSaysWhenFailingStatementWasLastCalled(t *testing.T) {
 		})
 	}
 }
+
+func TestCardWithLiveFailureDoesNotCallItOld(t *testing.T) {
+	live := frequentStatement
+	live.ID = 7
+	live.CallsOfAllRoles = live.Calls
+	stopped := live
+	stopped.ID = 8
+
+	failing := []compare.LiveStatement{live, stopped}
+	s := newComparedFixture(t, "SELECT 1;", compare.Report{
+		Statements: compare.StatementReport{Total: 2, Checked: 2, Failing: failing},
+	})
+	calls := map[int64]int64{live.ID: 5, stopped.ID: stopped.Calls}
+	s.Tools.Readings = fakeReadings{readings: []trend.StatementReading{
+		{At: time.Now().Add(-48 * time.Hour), Calls: calls},
+		{At: time.Now(), Calls: calls},
+	}}
+
+	view := s.Plan(t, "migrate up orders").View
+	if view.Severity != ops.Warning {
+		t.Errorf("severity = %s, want a warning", view.Severity)
+	}
+	for _, unwanted := range []string{"would fail", "earlier releases"} {
+		if card := view.Short.FormatText(); strings.Contains(card, unwanted) {
+			t.Errorf("card =\n%s\nwant it without %q", card, unwanted)
+		}
+	}
+	if details := view.FormatText(); !strings.Contains(details, "no call since") {
+		t.Errorf("details =\n%s\nwant the stopped statement", details)
+	}
+}

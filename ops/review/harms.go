@@ -205,8 +205,13 @@ func listStatementHarms(failing []compare.LiveStatement, level ops.Severity, pro
 	failing = slices.SortedStableFunc(slices.Values(failing), byCalls)
 	for _, group := range ops.GroupBy(failing, compare.LiveStatement.IdentifyFailure) {
 		h := harm.Harm{
-			Kind: harm.BreaksOlderCode, Object: group[0].Error.Cause, Level: level,
-			Evidence: harm.Observed, Detector: harm.Statements, Finding: newFinding(anyStep, ""), Statements: group,
+			Kind:       harm.BreaksOlderCode,
+			Object:     group[0].Error.Cause,
+			Level:      level,
+			Evidence:   harm.Observed,
+			Detector:   harm.Statements,
+			Finding:    newFinding(anyStep, ""),
+			Statements: group,
 		}
 		hasSameError := func(other harm.Harm) bool { return other.AccessFailures[0].Error == group[0].Error }
 		if other, isProbed := ops.Find(probed, hasSameError); isProbed {

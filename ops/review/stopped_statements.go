@@ -20,27 +20,27 @@ type statementHistory struct {
 func newStatementHistory(
 	report compare.StatementReport, readings []trend.StatementReading, releasedAt, now time.Time,
 ) statementHistory {
-	h := statementHistory{lastCalls: map[int64]trend.LastCall{}, releasedAt: releasedAt, now: now}
+	history := statementHistory{lastCalls: map[int64]trend.LastCall{}, releasedAt: releasedAt, now: now}
 	failing := ops.Map(report.Failing, func(s compare.LiveStatement) compare.RecordedStatement {
 		return s.RecordedStatement
 	})
 
 	for _, s := range slices.Concat(report.Recorded, failing) {
 		last := trend.FindLastCall(readings, s.ID, s.CallsOfAllRoles, s.Since)
-		h.lastCalls[s.ID] = last
-		if s.IsRepeated() && last.IsRecent(now) && last.After.After(h.lastActive) {
-			h.lastActive = last.After
+		history.lastCalls[s.ID] = last
+		if s.IsRepeated() && last.IsRecent(now) && last.After.After(history.lastActive) {
+			history.lastActive = last.After
 		}
 	}
-	return h
+	return history
 }
 
 // hasStopped reports whether a statement is overdue while the application sends others. One that the live release is
 // known to have sent has not stopped, however long ago that was.
-func (h statementHistory) hasStopped(id int64) bool {
-	last := h.lastCalls[id]
-	isOfLiveRelease := !h.releasedAt.IsZero() && last.After.After(h.releasedAt.Add(2*trend.MaxReadingDelay))
-	return last.IsOverdue(h.now) && !h.lastActive.Before(last.Before) && !isOfLiveRelease
+func (s statementHistory) hasStopped(id int64) bool {
+	last := s.lastCalls[id]
+	isOfLiveRelease := !s.releasedAt.IsZero() && last.After.After(s.releasedAt.Add(2*trend.MaxReadingDelay))
+	return last.IsOverdue(s.now) && !s.lastActive.Before(last.Before) && !isOfLiveRelease
 }
 
 // classifyFailures decides once which of the failing statements are live, before the linter and the harms use them.
@@ -77,11 +77,11 @@ func (r *Result) classifyFailures(readReadings func() []trend.StatementReading) 
 
 // withdrawPredictions ends the linter's warnings that rest only on stopped statements. The card names these instead.
 // A required column also needs a recent INSERT that fills it, because new rows may just be rare.
-func (h statementHistory) withdrawPredictions(report *compare.Report, stopped []compare.LiveStatement) {
+func (s statementHistory) withdrawPredictions(report *compare.Report, stopped []compare.LiveStatement) {
 	mayBeLive := func(id int64) bool { return !hasStatement(stopped, id) }
 	isRecent := func(id int64) bool {
-		last, isRecorded := h.lastCalls[id]
-		return isRecorded && last.IsRecent(h.now)
+		last, isRecorded := s.lastCalls[id]
+		return isRecorded && last.IsRecent(s.now)
 	}
 
 	report.FilledColumns = slices.Clone(report.FilledColumns) // a cached trace shares the lists and maps

@@ -13,7 +13,8 @@ import (
 )
 
 const (
-	oldID, newID = 7, 8
+	oldID        = 7
+	newID        = 8
 	presentCalls = 300
 	day          = 24 * time.Hour
 )

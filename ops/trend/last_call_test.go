@@ -6,7 +6,11 @@ import (
 )
 
 func TestLastCallLiesBetweenReadings(t *testing.T) {
-	const id, calls, none = 7, 30, -1
+	const (
+		id    = 7
+		calls = 30
+		none  = -1
+	)
 	atDay := func(day int) time.Time {
 		if day == none {
 			return time.Time{}

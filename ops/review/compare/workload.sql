@@ -26,7 +26,8 @@ SELECT json_build_object(
   'UnlistedCount', (SELECT count(*) FROM statements WHERE is_related) - (SELECT count(*) FROM listed WHERE is_related),
   'HiddenCount', (SELECT count(*) FROM recorded WHERE queryid IS NULL),
   'TemporaryNames', (SELECT json_agg(DISTINCT substring(lower(left(query, 500) COLLATE "C")
-      FROM '\m(?:create|replace|local|global|into)\s+temp(?:orary)?\s+(?:table\s+|view\s+)?(?:if\s+not\s+exists\s+)?"?([^\s"(;]+)'))
+      FROM '\m(?:create|replace|local|global|into)\s+temp(?:orary)?\s+'
+        '(?:table\s+|view\s+)?(?:if\s+not\s+exists\s+)?"?([^\s"(;]+)'))
     FROM recorded WHERE left(query, 500) COLLATE "C" ~* '\m(create|replace|local|global|into)\s+temp(orary)?\s'),
   'Statements', (SELECT json_agg(json_build_object('ID', queryid, 'Role', rolname, 'Text', query, 'Calls', calls, 'Since', since,
       'CallsOfAllRoles', calls_of_all_roles, 'CallsPerMinute', calls / greatest(extract(epoch FROM now() - since) / 60, 1)) ORDER BY calls DESC, queryid) FROM listed),
