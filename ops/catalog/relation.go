@@ -173,9 +173,13 @@ type Index struct {
 	TypeOrderedColumns []string `json:"type_ordered_columns"` // a type with another order needs a rebuild
 	ExpressionColumns  []string `json:"expression_columns"`   // also in the condition; any new type needs a rebuild
 
+	// From index_operators.
+	Method     string   `json:"method"`      // for example "btree"
+	KeyOptions []string `json:"key_options"` // for each of Columns: its operator class and collation, unless default
+
 	// From index_scope.
-	Method    string `json:"method"`    // for example "btree"
-	Condition string `json:"condition"` // of a partial index
+	Condition   string `json:"condition"`   // of a partial index
+	Expressions string `json:"expressions"` // as one list
 
 	// From unique_index_parts.
 	Parts         []string `json:"parts"`          // quoted columns and expressions

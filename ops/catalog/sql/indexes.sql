@@ -39,12 +39,27 @@ SELECT (SELECT array_agg(attname ORDER BY position)
 FROM pg_index
 WHERE indexrelid = parent.oid;
 
--- name: index_scope
--- May wait for a lock.
+-- name: index_operators
 SELECT (SELECT amname FROM pg_am WHERE pg_am.oid = relam) AS method,
-       pg_get_expr(indpred, indrelid, true) AS condition
+       (SELECT array_agg(concat_ws(' ',
+                 CASE WHEN NOT EXISTS (SELECT FROM pg_opclass d WHERE d.opcfamily = o.opcfamily AND d.opcdefault)
+                      THEN opcname END,
+                 CASE WHEN l.oid <> attcollation OR attcollation IS NULL AND collname <> 'default'
+                      THEN collname END) ORDER BY position)
+        FROM unnest(indkey::smallint[], indclass::oid[], indcollation::oid[])
+          WITH ORDINALITY parts (number, class, collation_id, position)
+        JOIN pg_opclass o ON o.oid = class
+        LEFT JOIN pg_collation l ON l.oid = collation_id
+        LEFT JOIN pg_attribute ON attrelid = indrelid AND attnum = number) AS key_options
 FROM pg_index
 JOIN pg_class c ON c.oid = indexrelid
+WHERE indexrelid = parent.oid;
+
+-- name: index_scope
+-- May wait for a lock.
+SELECT pg_get_expr(indpred, indrelid, true) AS condition,
+       pg_get_expr(indexprs, indrelid, true) AS expressions
+FROM pg_index
 WHERE indexrelid = parent.oid;
 
 -- name: unique_index_parts

@@ -42,6 +42,7 @@ type outcome struct {
 	missingName    string       // of the column, table or function that PostgreSQL has not found
 	parameterTypes []uint32
 	resultTypes    []resultType
+	hasPlan        bool // dbbot has read it, so scans is complete
 	scans          []scan
 }
 
@@ -152,6 +153,7 @@ func sendAll(ctx context.Context, conn *pgconn.PgConn, requests []*request, send
 		err = cmp.Or(err, r.storeResult(result.Description, result.Err), rollback.Err)
 		if err == nil && r.readsScans && result.Err == nil && result.Value != nil {
 			r.outcome.scans, err = parseScans(result.Value)
+			r.outcome.hasPlan = true
 		}
 	}
 	return err

@@ -120,11 +120,7 @@ func (s *Snapshot) findUnprovenReplacement(lost catalog.Index, scans []scan) str
 // listTablesWithDroppedIndexes returns names without their schemas.
 func listTablesWithDroppedIndexes(pairs []tablePair) (names []string) {
 	for _, pair := range pairs {
-		isDropped := func(old catalog.Index) bool {
-			isSame := func(i catalog.Index) bool { return i.OID == old.OID }
-			return !slices.ContainsFunc(pair.after.Indexes, isSame)
-		}
-		if slices.ContainsFunc(pair.before.Indexes, isDropped) {
+		if len(pair.listDroppedIndexes()) > 0 {
 			names = append(names, pair.before.Name)
 		}
 	}

@@ -22,7 +22,12 @@ func (p *planCheck) addResultFindings(steps []ParsedStep, findingsByStep [][]Fin
 		findingsByStep[cause.Step] = append(findingsByStep[cause.Step], f)
 	}
 
-	comparison, known := cmp.Or(steps[0].Rehearsal.Comparison, &Comparison{}), slices.Concat(findingsByStep...)
+	comparison := cmp.Or(steps[0].Rehearsal.Comparison, &Comparison{})
+	for step, findings := range findingsByStep {
+		findingsByStep[step] = p.removeReplacedIndexFindings(findings, comparison)
+	}
+
+	known := slices.Concat(findingsByStep...)
 	for _, f := range comparison.Findings {
 		f.IsFromRehearsal = true
 		if why := p.explainHarmlessCalls(f, comparison); why != "" {

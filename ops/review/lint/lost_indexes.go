@@ -20,6 +20,20 @@ type LostIndex struct {
 
 func (l LostIndex) isReportedBy(f Finding) bool { return f.Table == l.Table && f.indexName == l.Name }
 
+// removeReplacedIndexFindings withdraws the prediction about a dropped index if another one does its work after all
+// files. A plan that is worse nevertheless gets the finding of judgeLostIndex.
+func (p *planCheck) removeReplacedIndexFindings(findings []Finding, c *Comparison) []Finding {
+	return slices.DeleteFunc(findings, func(f Finding) bool {
+		if f.indexName == "" {
+			return false
+		}
+
+		schemaName, _ := schema.SplitKey(f.Table)
+		key := schema.RelationKey(schemaName, f.indexName)
+		return slices.Contains(c.ReplacedIndexes, key) || p.schema.IsIndexReplaced(key)
+	})
+}
+
 // judgeLostIndex returns a note for a small table, which PostgreSQL reads quickly without an index.
 func (p *planCheck) judgeLostIndex(lost LostIndex) Finding {
 	f := Finding{Rule: usedIndexRule, Level: Warning, Table: lost.Table, IsFromRehearsal: true}

@@ -37,3 +37,70 @@ func TestPartialReplacementOfIndexIsLeftToPeople(t *testing.T) {
 		}
 	}
 }
+
+func TestDroppedIndexWarnsUnlessAnotherReplacesIt(t *testing.T) {
+	const (
+		drop   = "DROP INDEX counted_used; "
+		alter  = "ALTER TABLE counted "
+		create = "CREATE INDEX new ON counted "
+	)
+	for name, tt := range map[string]struct {
+		files        []string
+		wantsWarning bool
+	}{
+		"unique constraint":      {[]string{drop + alter + "ADD UNIQUE (note)"}, false},
+		"primary key":            {[]string{drop + alter + "ADD PRIMARY KEY (note, id)"}, false},
+		"widened constraint":     {[]string{alter + "DROP CONSTRAINT counted_used, ADD UNIQUE (note, id)"}, false},
+		"later file":             {[]string{drop, create + "(note)"}, false},
+		"earlier file":           {[]string{create + "(note, id)", drop}, false},
+		"renamed column":         {[]string{drop + alter + "RENAME note TO text; " + create + "(text)"}, false},
+		"renamed table":          {[]string{drop + create + "(note); " + alter + "RENAME TO other"}, false},
+		"default operator class": {[]string{drop + create + "USING btree (note text_ops)"}, false},
+
+		"other leading column":   {[]string{drop + alter + "ADD UNIQUE (id, note)"}, true},
+		"partial index":          {[]string{drop + create + "(note) WHERE id > 7"}, true},
+		"expression":             {[]string{drop + create + "(lower(note))"}, true},
+		"other operator class":   {[]string{drop + create + "(note text_pattern_ops)"}, true},
+		"other collation":        {[]string{drop + create + `(note COLLATE "C")`}, true},
+		"other method":           {[]string{drop + create + "USING gin (note gin_trgm_ops)"}, true},
+		"other table":            {[]string{drop + "ALTER TABLE big ADD UNIQUE (note)"}, true},
+		"replacement is dropped": {[]string{create + "(note); " + drop, "DROP INDEX new"}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			got := findingsOfRule(usedIndexRule, checkFiles(sampleFacts(), tt.files...))
+			if (len(got) > 0) != tt.wantsWarning {
+				t.Errorf("got %q, want a warning: %t", formatFindings(got), tt.wantsWarning)
+			}
+		})
+	}
+}
+
+func TestOnlyEvidenceOfRehearsalWithdrawsWarningAboutIndex(t *testing.T) {
+	replaced := []string{"public.counted_used"}
+	lost := []LostIndex{{Table: "public.counted", Name: "counted_used", StatementCount: 1}}
+
+	for name, tt := range map[string]struct {
+		comparison Comparison
+		want       Level
+	}{
+		"no evidence":         {Comparison{}, Severe},
+		"replaced":            {Comparison{ReplacedIndexes: replaced}, ""},
+		"another is replaced": {Comparison{ReplacedIndexes: []string{"other.counted_used"}}, Severe},
+		"a plan is worse":     {Comparison{ReplacedIndexes: replaced, LostIndexes: lost}, Warning},
+	} {
+		t.Run(name, func(t *testing.T) {
+			step := parseStep("DROP INDEX counted_used")
+			step.Rehearsal.Comparison = &tt.comparison
+
+			facts := sampleFacts()
+			table := facts.Tables["public.counted"]
+			table.Rows = 50_000
+			facts.Tables["public.counted"] = table
+
+			got := findingsOfRule(usedIndexRule, Check([]ParsedStep{step}, facts))
+			if WorstUnallowedLevel(got) != tt.want {
+				t.Errorf("got %q, want the level %q", formatFindings(got), tt.want)
+			}
+		})
+	}
+}

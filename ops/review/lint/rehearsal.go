@@ -41,7 +41,8 @@ type Comparison struct {
 	FilledColumns []string // as "public.orders.note": a default, a trigger or all live INSERTs give them a value
 	UnnamedDrops  []string // objects that are gone although no statement names them, for example "policy orders.own"
 
-	OmittedColumns []OmittedColumn
+	OmittedColumns  []OmittedColumn
+	ReplacedIndexes []string // keys of the dropped indexes whose work others do
 
 	BrokenNamedCalls []string // those of the broken functions that also fail for callers who name the arguments
 

@@ -195,8 +195,8 @@ func checkBlockingDropIndex(s *judgedStatement) {
 // a table causes some uses, too.
 const minIndexUses = 100
 
-// checkDropUsedIndex finds dropped indexes that queries use, unless another index serves the same queries. A unique constraint takes its
-// index with it.
+// checkDropUsedIndex finds dropped indexes that queries use. A unique constraint takes its index with it. After the
+// last file, removeReplacedIndexFindings withdraws some of the findings.
 func checkDropUsedIndex(s *judgedStatement) {
 	if n := s.Node.GetDropStmt(); n.GetRemoveType() == pg.ObjectType_OBJECT_INDEX {
 		for _, o := range n.GetObjects() {
@@ -214,15 +214,7 @@ func checkDropUsedIndex(s *judgedStatement) {
 
 func (j *judgedStatement) reportDroppedIndexIfUsed(table, name string) {
 	index, found := j.schema.Tables[table].Index(name)
-	others := slices.Clone(j.schema.Tables[table].Indexes)
-	for _, later := range j.file.Script.Statements[j.index:] {
-		if n := later.Node.GetIndexStmt(); n != nil && j.schema.KeyOfRelation(n.GetRelation()) == table {
-			created := schema.NewIndex(table, n)
-			created.Name += " " // it may have the name of the dropped index
-			others = append(others, created)
-		}
-	}
-	if !found || index.UseCount < minIndexUses || hasReplacement(index, others) {
+	if !found || index.UseCount < minIndexUses {
 		return
 	}
 
@@ -231,16 +223,6 @@ func (j *judgedStatement) reportDroppedIndexIfUsed(table, name string) {
 		f.Why = usedIndexText + " " + advice
 	}
 	j.addRelevantFinding(f.withMessage("The index %s is dropped, but queries have used it %s.", truncateName(name), uses))
-}
-
-// hasReplacement reports whether one of the other indexes serves all queries that this one does.
-func hasReplacement(i schema.Index, others []schema.Index) bool {
-	hasExpression := slices.Contains(i.Columns, "")
-	return !hasExpression && slices.ContainsFunc(others, func(other schema.Index) bool {
-		n := len(i.Columns)
-		isUsable := other.Name != i.Name && other.Valid && !other.Partial
-		return isUsable && len(other.Columns) >= n && slices.Equal(other.Columns[:n], i.Columns)
-	})
 }
 
 func checkBlockingReindex(s *judgedStatement) {

@@ -59,7 +59,7 @@ func (f Facts) applyAlterCommand(key string, t *Table, c *pg.AlterTableCmd) {
 		}
 	case pg.AlterTableType_AT_DropConstraint:
 		t.Constraints = slices.DeleteFunc(t.Constraints, func(con Constraint) bool { return con.Name == name })
-		t.Indexes = slices.DeleteFunc(t.Indexes, func(i Index) bool { return i.Name == name })
+		t.dropIndex(name)
 	case pg.AlterTableType_AT_SetLogged, pg.AlterTableType_AT_SetUnLogged:
 		t.Unlogged = c.GetSubtype() == pg.AlterTableType_AT_SetUnLogged
 	}
@@ -97,6 +97,10 @@ func (t *Table) renameColumn(oldName, newName string) {
 		if match := notNullCheck.FindStringSubmatch(con.Definition); match != nil && match[1] == oldName {
 			con.Definition = "CHECK ((" + sqltree.QuoteIdentifier(newName) + " IS NOT NULL))"
 		}
+	}
+	t.droppedIndexes = slices.Clone(t.droppedIndexes)
+	for i := range t.droppedIndexes {
+		t.droppedIndexes[i].Columns = replaceEqual(t.droppedIndexes[i].Columns, oldName, newName)
 	}
 	for i := range t.Indexes {
 		index := &t.Indexes[i]
@@ -202,11 +206,13 @@ func NewIndex(key string, n *pg.IndexStmt) Index {
 		Unique:            n.GetUnique(),
 		Partial:           n.GetWhereClause() != nil,
 		Valid:             true,
+		Method:            n.GetAccessMethod(),
 		ExpressionColumns: sqltree.ReferencedColumns(n.GetWhereClause()),
 	}
 	for _, p := range n.GetIndexParams() {
 		e := p.GetIndexElem()
 		i.Columns = append(i.Columns, e.GetName())
+		i.KeyOptions = append(i.KeyOptions, predictKeyOption(i.Method, e))
 		i.ExpressionColumns = append(i.ExpressionColumns, sqltree.ReferencedColumns(e.GetExpr())...)
 		if e.GetName() != "" && len(e.GetOpclass()) == 0 {
 			i.TypeOrderedColumns = append(i.TypeOrderedColumns, e.GetName())

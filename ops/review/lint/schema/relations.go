@@ -111,9 +111,7 @@ func (s *State) trackDrop(d *pg.DropStmt, o *pg.Node) {
 		})
 	case pg.ObjectType_OBJECT_INDEX:
 		_, name := SplitKey(s.KeyOfNode(o))
-		s.updateTable(s.TableOfIndex(s.KeyOfNode(o)), func(t *Table) {
-			t.Indexes = slices.DeleteFunc(slices.Clone(t.Indexes), func(i Index) bool { return i.Name == name })
-		})
+		s.updateTable(s.TableOfIndex(s.KeyOfNode(o)), func(t *Table) { t.dropIndex(name) })
 	case pg.ObjectType_OBJECT_SCHEMA:
 		for key := range s.Tables {
 			if schema, _ := SplitKey(key); schema == names[len(names)-1] {

@@ -32,6 +32,8 @@ type Table struct {
 	PartitionKey       []string                // columns of the partition key; "" for an expression
 	Parent             string                  // key of the partitioned table; empty if the table is no partition
 	IsDefaultPartition bool
+
+	droppedIndexes []Index // see dropIndex
 }
 
 type Column struct {
