@@ -133,6 +133,7 @@ func (s *Snapshot) CompareWithPresent(ctx context.Context, conn *pgx.Conn) (Repo
 	}
 
 	report.LostIndexes = s.findLostIndexes(after, pairs)
+	report.ReplacedIndexes = s.findReplacedIndexes(after, pairs)
 	s.addCausesOfMissingNames(after)
 	for _, key := range report.LostKeys {
 		addKeyToUpsertErrors(key, s.application.Workload, after.statements)
