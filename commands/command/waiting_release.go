@@ -16,30 +16,56 @@ func (a AppDeployments) MigratedBuildSection(commit string) (section answer.Sect
 		return section, false
 	}
 
-	build, app := a.Builds[i], answer.ShortName(a.App.Name)
+	build := a.Builds[i]
 	live, _ := a.LiveDeployment()
-	name := "The release " + answer.InCurlyQuotes(cmp.Or(build.Commit.Subject, build.ShortName())) + " of " + app
 	section = answer.Section{ID: "release", Title: "Release"}
 
 	var state string
 	switch {
 	case build.ID == live.ID:
 		state = "is live."
-	case build.WasLive, !build.CreatedAt.After(live.CreatedAt), build.State == vercel.Cancelled, build.State == vercel.Deleted:
+	case build.WasLive, !build.CreatedAt.After(live.CreatedAt):
 		return section, false
-	case build.State == vercel.Failed:
-		section.Severity, state = ops.Warning, "cannot go live, because its build failed."
+	case !build.State.CanGoLive():
+		section.Severity = ops.Warning
+		section.Summary = answer.PlainText(a.App.DescribeUnusableRelease(build))
+		return section, true
 	case !a.Production.DeploysAutomatically:
 		section.Severity, state = ops.Warning, "goes live only when someone promotes it."
 		section.Buttons = []answer.Button{CallButton(DeployPromoteInfo.AppCall(a.App.Name))}
 	case build.CreatedAt.Before(a.Production.LastChange.At): // a person may have to decide, and then a notice says so
 		state = "no longer waits for migrations."
-	case build.State != vercel.Ready:
+	case build.State.IsBuilding():
 		state = "goes live when its build is ready."
 	default:
 		state = "goes live next."
 	}
 
-	section.Summary = answer.PlainText(name + " " + state)
+	section.Summary = answer.PlainText(a.App.formatRelease(build) + " " + state)
 	return section, true
+}
+
+func (a App) formatRelease(build vercel.Deployment) string {
+	subject := answer.InCurlyQuotes(cmp.Or(build.Commit.Subject, build.ShortName()))
+	return "The release " + subject + " of " + answer.ShortName(a.Name)
+}
+
+// DescribeUnusableRelease returns a sentence about a build that is neither ready nor building.
+func (a App) DescribeUnusableRelease(build vercel.Deployment) string {
+	return a.formatRelease(build) + " cannot go live, because its build " + DescribeUnusableState(build.State) + "."
+}
+
+// DescribeUnusableState completes "the build …" for a state that is neither ready nor building.
+func DescribeUnusableState(state vercel.BuildState) string {
+	switch state {
+	case vercel.Failed:
+		return "failed"
+	case vercel.Blocked:
+		return "is blocked by Vercel"
+	case vercel.Cancelled:
+		return "was cancelled"
+	case vercel.Deleted:
+		return "was deleted"
+	}
+	return "has the state " + answer.InCurlyQuotes(answer.ShortName(string(state)))
 }

@@ -40,7 +40,21 @@ func TestOutcomeSaysWhatHappensToWaitingRelease(t *testing.T) {
 			change: func(_ *vercel.Deployment, p *vercel.Production) { p.LastChange.At = now.Add(time.Minute) },
 			want:   prefix + "no longer waits for migrations.",
 		},
-		"cancelled":       {change: func(b *vercel.Deployment, _ *vercel.Production) { b.State = vercel.Cancelled }},
+		"blocked": {
+			change:   func(b *vercel.Deployment, _ *vercel.Production) { b.State = "BLOCKED" },
+			want:     prefix + "cannot go live, because its build is blocked by Vercel.",
+			severity: ops.Warning,
+		},
+		"cancelled": {
+			change:   func(b *vercel.Deployment, _ *vercel.Production) { b.State = vercel.Cancelled },
+			want:     prefix + "cannot go live, because its build was cancelled.",
+			severity: ops.Warning,
+		},
+		"unknown state": {
+			change:   func(b *vercel.Deployment, _ *vercel.Production) { b.State = "PAUSED" },
+			want:     prefix + "cannot go live, because its build has the state “PAUSED”.",
+			severity: ops.Warning,
+		},
 		"rolled back":     {change: func(b *vercel.Deployment, _ *vercel.Production) { b.WasLive = true }},
 		"older than live": {change: func(b *vercel.Deployment, _ *vercel.Production) { b.CreatedAt = now.Add(-2 * time.Hour) }},
 		"not built":       {change: func(b *vercel.Deployment, _ *vercel.Production) { b.Commit.SHA = "other" }},

@@ -30,8 +30,9 @@ func (t timelineData) collectEvents() (events []releases.TimelineEvent) {
 	}
 	for _, d := range t.Releases.Builds {
 		switch {
-		case d.State == vercel.Failed:
-			add(d.CreatedAt, ops.Warning, slices.Concat(answer.PlainText("the build of "), releases.DeploymentName(d), answer.PlainText(" failed"))...)
+		case d.State.IsFailure():
+			state := command.DescribeUnusableState(d.State)
+			add(d.CreatedAt, ops.Warning, answer.Textf("the build of %v %s", releases.DeploymentName(d), state)...)
 		case d.State == vercel.Ready && !d.WasLive:
 			add(d.ReadyAt, ops.NoSeverity, append(releases.DeploymentName(d), answer.Span{Text: " is ready, but not live yet"})...)
 		}

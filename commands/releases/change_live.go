@@ -142,8 +142,9 @@ func (d deployPlan) findWantedDeployment(r AppReleases) (to vercel.Deployment, e
 		return to, err
 	case to.ID == r.Production.LiveDeployment:
 		return to, r.newDeploymentError(DeploymentName(to).String() + " is already live.")
-	case to.State == vercel.Failed:
-		return to, r.newDeploymentError("The build of " + DeploymentName(to).String() + " failed, so it cannot go live.")
+	case !to.State.CanGoLive():
+		problem := DeploymentName(to).String() + " " + command.DescribeUnusableState(to.State)
+		return to, r.newDeploymentError("The build of " + problem + ", so it cannot go live.")
 	case to.State != vercel.Ready:
 		return to, r.newDeploymentError(DeploymentName(to).String() + " is not ready.")
 	case d.Kind == vercel.Rollback:

@@ -176,8 +176,9 @@ func (a AppReleases) view(asker command.Asker) answer.View {
 			section.Buttons = []answer.Button{button}
 			buttonCount++
 		}
-		if i == 0 && d.State == vercel.Failed {
-			view.Lead = append(view.Lead, answer.Span{Text: " The newest build failed."})
+		if i == 0 && d.State.IsFailure() {
+			state := command.DescribeUnusableState(d.State)
+			view.Lead = append(view.Lead, answer.Span{Text: " The newest build " + state + "."})
 		}
 		if i == 0 || d.ID == a.Production.LiveDeployment {
 			view.Severity = max(view.Severity, section.Severity)
@@ -212,8 +213,8 @@ func (a AppReleases) deploymentSection(d vercel.Deployment) answer.Section {
 			cause, occurrences := causes[0].DescribeCause(), causes[0].DescribeOccurrences()
 			section.Lines = []answer.Text{answer.Textf("Customers see errors. Likely cause: %v %v.", cause, occurrences)}
 		}
-	case d.State == vercel.Failed:
-		addState(ops.Warning, "build failed")
+	case d.State.IsFailure():
+		addState(ops.Warning, "build "+command.DescribeUnusableState(d.State))
 		section.Lines = answer.NonEmptyLines(d.BuildError)
 	case d.State.IsBuilding():
 		addState(ops.NoSeverity, "building")

@@ -144,9 +144,16 @@ const (
 	Failed    BuildState = "ERROR"
 	Cancelled BuildState = "CANCELED"
 	Deleted   BuildState = "DELETED"
+	Blocked   BuildState = "BLOCKED" // for example because the commit's author is no member of the team
 )
 
 func (b BuildState) IsBuilding() bool { return b == "QUEUED" || b == "INITIALIZING" || b == "BUILDING" }
+
+// CanGoLive reports whether the build is ready, or may still become ready.
+func (b BuildState) CanGoLive() bool { return b == Ready || b.IsBuilding() }
+
+// IsFailure reports whether the build cannot go live although nobody has cancelled or deleted it.
+func (b BuildState) IsFailure() bool { return !b.CanGoLive() && b != Cancelled && b != Deleted }
 
 // ShortName returns the short hash of the commit, or the deployment's id if there is no commit.
 func (d Deployment) ShortName() string {

@@ -51,6 +51,7 @@ type Build struct {
 	FailureReason                    string    // empty if the build succeeded
 	LogLines                         []string  // the output of the build
 	Staged                           bool      // it was never in production
+	IsBlocked                        bool      // Vercel does not build it
 
 	checksPassedAt time.Time
 }
@@ -89,7 +90,7 @@ func (v *Vercel) Deploy(builds ...Build) {
 		b.Staged = b.Staged || !v.deploysAutomatically
 		v.addCheckRuns(&b)
 		v.builds = append([]Build{b}, v.builds...)
-		if b.FailureReason == "" && !b.Staged {
+		if b.FailureReason == "" && !b.IsBlocked && !b.Staged {
 			v.liveID = b.ID
 		}
 	}

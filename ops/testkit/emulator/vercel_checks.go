@@ -179,6 +179,17 @@ func (v *Vercel) FinishBuild(id string, at time.Time) {
 	}
 }
 
+// FailBuild ends a build that was added without an end.
+func (v *Vercel) FailBuild(id, reason string) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	for i := range v.builds {
+		if v.builds[i].ID == id {
+			v.builds[i].FailureReason = reason
+		}
+	}
+}
+
 // addCheckRuns makes a build wait for all checks.
 func (v *Vercel) addCheckRuns(b *Build) {
 	if v.ignoresChecks {

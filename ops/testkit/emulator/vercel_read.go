@@ -81,6 +81,9 @@ func (v *Vercel) summarizeBuild(b Build) map[string]any {
 	switch {
 	case b.FailureReason != "":
 		state, substate = "ERROR", ""
+	case b.IsBlocked: // `readyState` and `seatBlock` of `getDeployments`
+		state = "BLOCKED"
+		substate = ""
 	case b.ReadyAt.IsZero():
 		state, substate = "BUILDING", ""
 	case b.ID == v.rollingID:
