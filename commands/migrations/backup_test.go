@@ -69,10 +69,10 @@ func TestMigrationIsRefusedWithoutBackupThatPolicyRequires(t *testing.T) {
 	}
 }
 
-// A plan describes the newest backup. If there is no down migration, it says how to go back.
+// A plan describes the newest backup. If a file loses data, it says how to go back.
 func TestMigrationPlanDescribesNewestBackup(t *testing.T) {
 	never := policy.Rule{Backup: policy.NoBackup}
-	oneWay := "Only a backup can undo 0005_index, 0006_forget: "
+	oneWay := "Only a backup can undo 0006_forget: "
 	tests := []struct {
 		name    string
 		rule    policy.Rule

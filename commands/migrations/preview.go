@@ -146,12 +146,14 @@ func (m migrationPreview) irreversibleSteps() []string {
 	return ops.Map(irreversible, func(s apply.PreparedStep) string { return s.Step.Migration.Name })
 }
 
-// stepsThatOnlyBackupUndoes are the names of the migrations without a down migration, and of those that lose data, which no down migration
-// brings back.
+// stepsThatOnlyBackupUndoes are the names of the migrations that lose data, which no down migration brings back. A file
+// that dbbot could not analyse may lose data, so it counts unless it has a down migration.
 func (m migrationPreview) stepsThatOnlyBackupUndoes() (names []string) {
 	for _, s := range m.steps {
-		if m.Harms.OfFile(s.Step.Migration.Name).NeedsBackup() || !s.Step.Down && !s.Step.Migration.IsReversible() {
-			names = append(names, s.Step.Migration.Name)
+		name := s.Step.Migration.Name
+		mayLoseData := s.Script.ParseError != "" && slices.Contains(m.irreversibleSteps(), name)
+		if mayLoseData || m.Harms.OfFile(name).NeedsBackup() {
+			names = append(names, name)
 		}
 	}
 	return names

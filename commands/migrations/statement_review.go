@@ -102,5 +102,7 @@ func (s StatementReview) AddToCard(view *answer.View, sql string) {
 	view.Short.AddWithSeverity(s.preview.harmParagraphs(command.UnrestrictedAsker)...)
 	view.Short.AddWithSeverity(recovery)
 	addReadableSQL(view.Short, sql)
-	view.Short.AddSections(s.preview.untriedRowsParagraph())
+	if s.preview.describeUncheckedStatement() != "" { // nobody can act on the general note about rows
+		view.Short.AddSections(s.preview.untriedRowsParagraph())
+	}
 }
