@@ -72,10 +72,18 @@ func (m migrationPreview) blockedTablesParagraph() *answer.Section {
 			})
 
 			isOnlyLock := len(m.steps) == 1 && len(file.Statements) == 1 && len(tables) == 1
-			if isOnlyLock && len(warnings) == 1 && warnings[0].Kind == harm.Blocks {
+			joinedWarnings := ops.Filter(warnings, func(h harm.Harm) bool {
+				return m.warnsOfTableLock(h) && h.Finding.Rule != lint.LockHeldRule
+			})
+			switch {
+			case isOnlyLock && len(warnings) == 1 && warnings[0].Kind == harm.Blocks:
 				name := answer.LiteralName(schema.DisplayName(tables[0].lock.Relation)) // the warning says who waits
 				lines = append(lines, answer.Textf("For %v, %s", name, tables[0].describeDuration()))
-			} else {
+			case len(joinedWarnings) > 1: // their sentence names the tables
+				longest := m.omitUnnoticedLocks(tables)[0]
+				const format = "For the longest lock, from %s, %s"
+				lines = append(lines, answer.Textf(format, longest.position, longest.describeDuration()))
+			default:
 				lines = append(lines, describeBlockedTables(tables)...)
 			}
 		}
@@ -115,9 +123,15 @@ func (m migrationPreview) describePosition(step int, statement script.Statement)
 	return fmt.Sprintf("line %d of %s", statement.Line, answer.ShortName(m.steps[step].Step.Migration.Name))
 }
 
-// describeBlockedTables has one line for the tables of a transaction that stay blocked equally long.
+// describeBlockedTables has at most one line for each kind of access that a transaction blocks, with the time of the
+// first such table, which is the longest.
 func describeBlockedTables(tables []blockedTable) (lines []answer.Text) {
-	for _, group := range ops.GroupBy(tables, blockedTable.describeDuration) {
+	durations := map[string]string{}
+	for _, t := range slices.Backward(tables) {
+		durations[t.lock.BlockedAccess()] = t.describeDuration()
+	}
+
+	for _, group := range ops.GroupBy(tables, func(t blockedTable) string { return durations[t.lock.BlockedAccess()] }) {
 		lines = append(lines, answer.Textf("%v %s", describeBlockedAccess(group), group[0].describeDuration()))
 	}
 	return lines

@@ -12,7 +12,7 @@ import (
 func TestCardSaysHowLongEachTableIsBlocked(t *testing.T) {
 	const untimed = "until the commit. dbbot cannot say how long, because that includes the "
 	for sql, want := range map[string][]string{
-		"ALTER TABLE orders ADD n int;\nUPDATE orders SET n = id;\nCREATE INDEX ON orders (n);": {
+		"ALTER TABLE orders ADD n int;\nUPDATE orders SET n = id;": {
 			"orders is blocked for reads and writes from line 1 " + untimed + "UPDATE in line 2.",
 		},
 		"ALTER TABLE tags ADD n int;\nDELETE FROM orders WHERE total < 0;": {

@@ -20,9 +20,9 @@ const moreInDetails = "and %d more, in the details"
 // harmParagraphs states each harm of the review once, the worst first. Those of one kind and level share a paragraph,
 // except the first failures and changes of access. asker decides which buttons end the sessions that block the run.
 func (m migrationPreview) harmParagraphs(asker command.Asker) (paragraphs []*answer.Section) {
-	harms := joinSimilarHarms(ops.Filter(m.Harms.ListWarnings(), func(h harm.Harm) bool {
+	harms := joinSimilarHarms(m.joinTransactionLocks(ops.Filter(m.Harms.ListWarnings(), func(h harm.Harm) bool {
 		return h.Kind != harm.LosesData && h.Finding.Rule != lint.LockHeldRule // see blockedTablesParagraph
-	}))
+	})))
 	slices.SortStableFunc(harms, func(a, b harm.Harm) int {
 		return cmp.Or(cmp.Compare(b.Level, a.Level), cmp.Compare(a.Kind, b.Kind))
 	})

@@ -2,6 +2,7 @@ package migrations
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,9 +19,10 @@ import (
 )
 
 // blockingLines lists the statements that block other sessions, with the size and use of each table. Statements that block nobody
-// are only counted.
+// are only counted, like those that block only empty tables.
 func (m migrationPreview) blockingLines(step int) (lines []answer.Text) {
 	nonBlocking, sizeShown := 0, map[string]bool{}
+	hasEmptyTables := false
 	for i, statement := range m.steps[step].Script.Statements {
 		if i < m.steps[step].Step.AppliedStatements { // already applied, and not run again
 			continue
@@ -29,6 +31,10 @@ func (m migrationPreview) blockingLines(step int) (lines []answer.Text) {
 		for _, lock := range m.WorkByStep[step][i].Locks {
 			effect := describeLockEffect(lock, m.WorkByStep[step][i].UntilCommit)
 			if effect == "" {
+				continue
+			}
+			if m.isLockUnnoticed(lock.Relation) {
+				hasEmptyTables = true
 				continue
 			}
 			blocking++
@@ -45,14 +51,34 @@ func (m migrationPreview) blockingLines(step int) (lines []answer.Text) {
 		}
 		lines = append(lines, m.rehearsedDurationLines(step, i)...)
 	}
+
+	blocked := "nothing"
+	if hasEmptyTables {
+		blocked = "at most empty tables"
+	}
 	switch {
 	case nonBlocking > 0 && len(lines) > 0:
 		others := ops.Plural(nonBlocking, "statement blocks", fmt.Sprintf("%d statements block", nonBlocking))
-		lines = append(lines, answer.Textf("The other %s nothing.", others))
+		lines = append(lines, answer.Textf("The other %s %s.", others, blocked))
 	case nonBlocking > 0:
-		lines = append(lines, answer.PlainText("Blocks nothing."))
+		lines = append(lines, answer.Textf("Blocks %s.", blocked))
 	}
 	return lines
+}
+
+// isLockUnnoticed reports whether a table is empty, and neither its use nor a warning shows that a lock on it matters.
+func (m migrationPreview) isLockUnnoticed(key string) bool {
+	table := m.Facts.TableWithPartitions(key)
+	storesRows := table.Kind == schema.OrdinaryTable || table.Kind == schema.PartitionedTable
+	isEmpty := table.RowCount() == 0 && (table.IsCounted || table.Bytes == 0)
+	if !storesRows || !isEmpty || table.IsBusy() || len(table.Holders) > 0 {
+		return false
+	}
+	return !slices.ContainsFunc(m.Findings, func(f lint.Finding) bool { return f.Table == key && warnsOfLock(f) })
+}
+
+func (m migrationPreview) isNoteOnUnnoticedLock(f lint.Finding) bool {
+	return f.Level == lint.Note && f.HarmKind() == harm.Blocks && !isAllowed(f) && m.isLockUnnoticed(f.Table)
 }
 
 // describeLockEffect says who waits for a lock. It returns an empty string if nobody notices the lock.
@@ -156,7 +182,7 @@ func (m migrationPreview) wholeFileTraceLines(step int) []answer.Text {
 
 	held := lint.BlockedTime{InServer: trace.WholeFile.Took, IsEstimated: !trace.WholeFile.Trace.HadRows}
 	for _, lock := range trace.WholeFile.Trace.Locks {
-		if effect := describeLockEffect(lock, held); effect != "" {
+		if effect := describeLockEffect(lock, held); effect != "" && !m.isLockUnnoticed(lock.Relation) {
 			lines = append(lines, answer.PlainText("In the rehearsal: "+effect+m.tableSizeAndUseInBrackets(lock.Relation)))
 		}
 	}

@@ -151,9 +151,9 @@ const maxShownRisks = 5
 // riskSection lists the linter's warnings that have no section of their own, the worst first. It may be nil.
 func (m migrationPreview) riskSection() *answer.Section {
 	warnings := m.Harms.OfDetector(harm.Linter).ListWarnings()
-	risks := joinSimilarHarms(ops.Filter(warnings, func(h harm.Harm) bool {
+	risks := joinSimilarHarms(m.joinTransactionLocks(ops.Filter(warnings, func(h harm.Harm) bool {
 		return h.Kind != harm.LosesData && h.Finding.Effect == ""
-	}))
+	})))
 	if len(risks) == 0 {
 		return nil
 	}
@@ -180,12 +180,13 @@ func (m migrationPreview) stepSection(i int, s apply.PreparedStep) answer.Sectio
 		section.Lines = append(section.Lines, answer.PlainText("It is older than the last applied migration."))
 	}
 
+	findings := ops.Filter(m.StepFindings(i), func(f lint.Finding) bool { return !m.isNoteOnUnnoticedLock(f) })
 	section.Lines = slices.Concat(section.Lines,
 		m.describeHalfBuiltIndexes(s),
 		ops.Map(s.Script.PrismaWarnings, func(warning string) answer.Text {
 			return answer.PlainText("Prisma warns: " + ops.Printable(warning, maxSQLRunes))
 		}),
-		m.wholeFileTraceLines(i), m.blockingLines(i), m.findingLines(m.StepFindings(i)))
+		m.wholeFileTraceLines(i), m.blockingLines(i), m.findingLines(findings))
 	return section
 }
 
