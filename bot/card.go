@@ -18,7 +18,7 @@ import (
 // buildRequestCard builds the card of a request: its one message, which dbbot updates at every transition.
 func (b *Bot) buildRequestCard(ctx context.Context, m statedb.Message, r approval.Request) chat.Post {
 	r = b.withCurrentBreakGlass(r)
-	facts := ParseCardSupplement(m.Body).cardFacts()
+	facts := ParseCardSupplement(m.Body).cardFacts(r)
 	if r.State == approval.Pending {
 		facts.Approvers = b.people.listMembers(ctx, r.RequiredApprovals.Groups, r.Requester.User)
 	}
@@ -41,7 +41,13 @@ func (b *Bot) buildRequestCard(ctx context.Context, m statedb.Message, r approva
 type CardSupplement struct {
 	Rehearsal  *CardRehearsal `json:",omitempty"` // for the card of a pending request; nil if it was not rehearsed on rows
 	Section    answer.Section `json:"Line"`
-	CheckCount int            `json:"Looks"` // how many of the planned checks have been made
+	CheckCount int            `json:"Looks"`      // how many of the planned checks have been made
+	Builds     *CardBuilds    `json:",omitempty"` // nil as long as the plan's warnings about builds are up to date
+}
+
+// CardBuilds replaces the warnings about builds that the plan of a pending request has.
+type CardBuilds struct {
+	Warnings answer.BuildWarnings
 }
 
 // CardRehearsal is the result of a change on a copy of the rows.
@@ -64,7 +70,18 @@ func ParseCardSupplement(body []byte) (s CardSupplement) {
 	return s
 }
 
-func (c CardSupplement) cardFacts() (facts requests.CardFacts) {
+func (c CardSupplement) listBuildWarnings(r approval.Request) answer.BuildWarnings {
+	switch {
+	case r.State != approval.Pending:
+		return nil
+	case c.Builds != nil:
+		return c.Builds.Warnings
+	}
+	return requests.ListPlanBuildWarnings(r)
+}
+
+func (c CardSupplement) cardFacts(r approval.Request) (facts requests.CardFacts) {
+	facts.BuildWarnings = c.listBuildWarnings(r)
 	if c.Rehearsal != nil {
 		facts.Rehearsal = &c.Rehearsal.Section
 	}

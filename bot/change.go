@@ -148,7 +148,7 @@ func (c *changeRequest) describeExistingRequest() (view answer.View) {
 	}
 	tokens, _ := c.stateDB.EnsureHomeButtonTokens(c.ctx, c.who, []approval.RequestID{c.request.ID})
 	if token := tokens[c.request.ID]; token != "" {
-		verdict := requests.JudgeRequest(c.request, ParseCardSupplement(card.Body).cardFacts())
+		verdict := requests.JudgeRequest(c.request, ParseCardSupplement(card.Body).cardFacts(c.request))
 		view.Buttons = []answer.Button{{Name: answer.Approve, Style: requests.ChooseButtonStyle(verdict), Token: token}}
 	}
 	return view
@@ -266,6 +266,10 @@ func (c *changeRequest) buildRequest(
 	q, err := newRequestFromPlan(c.call, planned)
 	if err != nil {
 		return q, err
+	}
+	if warnings := c.fetchFirstBuildWarnings(q); len(warnings) > 0 {
+		planned.View.BuildWarnings = warnings
+		q.PlanView = EncodeView(planned.View)
 	}
 	if attempt := c.describeLastAttempt(q); attempt != nil {
 		q.PlanView = EncodeView(requests.WithFirstSection(planned.View, *attempt))

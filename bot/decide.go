@@ -100,6 +100,7 @@ func (i *interaction) acceptClick(in Click) (afterAck func(context.Context), _ e
 		case hasOpenedPlan:
 			form = omitPlan(form)
 		}
+		form = i.builds.addToForm(form, q)
 		if form == nil {
 			return d.apply(q, v, "", now)
 		}
@@ -113,7 +114,7 @@ func (i *interaction) acceptClick(in Click) (afterAck func(context.Context), _ e
 	}
 	press := in.toButtonPress()
 	press = approval.ButtonPress{Token: press.Token, Channel: press.Channel, MessageTimestamp: press.MessageTimestamp}
-	metadata, _ := json.Marshal(press) // strings only: cannot fail
+	metadata, _ := json.Marshal(formMetadata{press, i.builds.warnings.Apps()}) // strings only: cannot fail
 	form.Name, form.Metadata = strings.ToLower(d.name), string(metadata)
 	return func(ctx context.Context) { i.bot.openForm(ctx, in, *form) }, nil
 }
@@ -130,7 +131,11 @@ func (i *interaction) acceptDecisionForm(in FormSubmission) error {
 		if needsInput && input == "" {
 			return approval.Transition{}, errNothingWritten
 		}
-		return d.apply(q, v, input, now)
+		transition, err := d.apply(q, v, input, now)
+		if err != nil {
+			return approval.Transition{}, err
+		}
+		return transition, i.builds.refuseOutdatedForm(d, in.parseMetadata().WarnedApps)
 	})
 }
 
@@ -176,6 +181,9 @@ func (i *interaction) decideRequest(press approval.ButtonPress, d decisionButton
 			if err := plan.refuseUnreadPlan(q, d.action); err != nil {
 				return approval.Transition{}, err
 			}
+			if err := i.requireBuildCheck(q); err != nil { // builds.go
+				return approval.Transition{}, err
+			}
 		}
 		voter := people.describeVoterOnRequest(i.who, q)
 		if voter.IsEntitled && d.name == answer.Approve {
@@ -195,6 +203,10 @@ func (i *interaction) decideRequest(press approval.ButtonPress, d decisionButton
 	err := people.decideWithRosters(i.ctx, handlePress)
 	if errors.Is(err, errPlanUnchecked) {
 		plan.check(i.ctx, i.stateDB)
+		err = people.decideWithRosters(i.ctx, handlePress)
+	}
+	if errors.Is(err, errBuildsUnchecked) {
+		i.checkBuilds()
 		err = people.decideWithRosters(i.ctx, handlePress)
 	}
 	if err == nil {
@@ -249,12 +261,24 @@ func (c Click) toButtonPress() approval.ButtonPress {
 	return press
 }
 
+// formMetadata comes back with the submission of a form.
+type formMetadata struct {
+	approval.ButtonPress
+	WarnedApps []string `json:",omitempty"` // the form has said that their builds cannot go live
+}
+
+// parseMetadata returns the zero value if the metadata is invalid.
+func (f FormSubmission) parseMetadata() (m formMetadata) {
+	if json.Unmarshal([]byte(f.Metadata), &m) != nil {
+		return formMetadata{}
+	}
+	return m
+}
+
 // toButtonPress returns the click that opened the form, from the form's metadata. If the metadata is invalid, the result has no token, and
 // therefore belongs to no request.
-func (f FormSubmission) toButtonPress() (p approval.ButtonPress) {
-	if json.Unmarshal([]byte(f.Metadata), &p) != nil {
-		p = approval.ButtonPress{}
-	}
+func (f FormSubmission) toButtonPress() approval.ButtonPress {
+	p := f.parseMetadata().ButtonPress
 	p.IdempotencyKey, p.Who, p.Button = f.IdempotencyKey, f.Who, f.Form
 	return p
 }

@@ -39,6 +39,8 @@ type interaction struct {
 	commandPath string    // empty until the command is parsed
 	err         error     // nil if the user got an answer
 
+	builds buildCheck // only for an approval
+
 	sendWaitingMessage sendFunc       // nil for terminals and agents, which simply wait
 	canSendFiles       bool           // the person has asked a question in Slack, and gets a private answer
 	exportsTables      bool           // the person has asked for the long tables of an answer as files

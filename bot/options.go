@@ -43,6 +43,8 @@ type Options struct {
 	CommandsIn func(channel string) Commands
 	// HandleNewRequest is called after a request was stored; nil if nothing depends on that.
 	HandleNewRequest func(approval.Request)
+	// Builds finds out whether the code of a migration can go live; nil if nobody asks Vercel.
+	Builds BuildReader
 	// AcceptBackupChange stores an approver's answer to an alarm about backups.
 	AcceptBackupChange func(context.Context, service.IntendedChange) error
 	// FindPersonByEmail returns the zero id if nobody has the address. nil if dbbot looks nobody up by address.

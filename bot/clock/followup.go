@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
@@ -32,8 +33,25 @@ const (
 // followUpOnRequests does the work that stored requests cause after their creation or their end.
 func (t *tick) followUpOnRequests(ctx context.Context) error {
 	type step = func(context.Context, StateDB) error
-	steps := []step{t.checkAfterChangesAndUpdateCards, t.resumeProviderRestores, t.queueMissedRowRehearsals}
+	steps := []step{
+		t.checkAfterChangesAndUpdateCards, t.resumeProviderRestores, t.queueMissedRowRehearsals, t.updateBuildWarnings,
+	}
 	return tryEachConcurrently(t.Log, steps, func(run step) error { return run(ctx, t.state) })
+}
+
+// updateBuildWarnings lets the cards of pending migrations show builds that have failed or were repaired since.
+func (s *Scheduler) updateBuildWarnings(ctx context.Context, state StateDB) error {
+	if len(s.Apps) == 0 {
+		return nil
+	}
+
+	filter := approval.Filter{States: []approval.State{approval.Pending}, Command: command.MigrateUpInfo.Path}
+	pending, err := state.ListRequests(ctx, filter)
+	if err != nil {
+		return err
+	}
+	update := func(r approval.Request) error { return s.Bot.UpdateBuildWarnings(ctx, state, r) }
+	return tryEachConcurrently(s.Log, pending, update)
 }
 
 // checkAfterChangesAndUpdateCards checks whether recent migrations and deployments have broken something. It stores everything with the requests' cards, so

@@ -162,7 +162,8 @@ func (a announcementOfMerges) planAndRequestOrOffer(ctx context.Context) error {
 	}
 
 	instruction := "Please request it."
-	if requests.JudgeRequest(draft, requests.CardFacts{}) >= ops.Warning {
+	facts := requests.CardFacts{BuildWarnings: requests.ListPlanBuildWarnings(draft)}
+	if requests.JudgeRequest(draft, facts) >= ops.Warning {
 		instruction = "Please check it."
 	}
 	return a.offerAndNotify(ctx, a.buildOfferView(draft), merge.Commit, instruction)

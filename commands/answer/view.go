@@ -42,6 +42,8 @@ type View struct {
 	Notification Text `json:",omitempty"`
 	// Commit is, in a plan, the commit that its files come from.
 	Commit Span `json:",omitzero"`
+	// BuildWarnings are, in a plan, those at the time of its request. A card shows newer ones instead.
+	BuildWarnings BuildWarnings `json:",omitempty"`
 
 	isDetails bool // Severity is the verdict of an answer whose short answer is left out
 	// ValueQueries are, in a plan, the queries for the values that change. Show plan runs them for people who may query.

@@ -17,6 +17,8 @@ type CardFacts struct {
 	Approvers []string        // ids of the people who may approve; empty if dbbot does not know them
 	Rehearsal *answer.Section // the result of the change on a copy of the rows; nil if it was not tried
 	FollowUp  *answer.Section // how the database has been doing since the change; nil if it was not checked
+
+	BuildWarnings answer.BuildWarnings // only a pending request shows them
 }
 
 // CardView builds the card of a request from the short forms of its plan and its outcome. The card adds the requester,
@@ -49,9 +51,10 @@ func OfferView(draft approval.Request, whoDecides answer.Text) answer.View {
 	card.Lead = answer.Textf("This has not run on %v yet.", DescribeTarget(draft.Target))
 	card.AddParagraph(ops.NoSeverity, whoDecides)
 	moveHarmsToEnd(&card, plan, nil)
+	addBuildWarnings(&card, views.plan.BuildWarnings)
 	keepOneColour(&card)
 
-	style := ChooseButtonStyle(JudgeRequest(draft, CardFacts{}))
+	style := ChooseButtonStyle(JudgeRequest(draft, CardFacts{BuildWarnings: views.plan.BuildWarnings}))
 	card.Buttons = []answer.Button{{Name: answer.AskAgain, Call: ops.ParseCommandCall(draft.EncodedCall), Style: style}}
 	for _, part := range ops.Filter(views.plan.Parts, hasDeferButton) {
 		card.Buttons = append(card.Buttons, part.Section.Buttons...)
@@ -210,11 +213,17 @@ func (s storedViews) buildOpenCard(facts CardFacts) answer.View {
 
 	if r.State == approval.Pending && runsSQL(r) {
 		moveHarmsToEnd(card, plan, facts.Rehearsal)
+		addBuildWarnings(card, facts.BuildWarnings)
 		keepOneColour(card)
 	}
 
 	card.Notes = joinFirstNotes(describeNumberAndPeople(r), plan.Notes)
 	return *card
+}
+
+// addBuildWarnings adds nothing if there are no warnings.
+func addBuildWarnings(card *answer.View, warnings answer.BuildWarnings) {
+	card.AddParagraph(ops.Warning, answer.NonEmptyLines(warnings.FormatText())...)
 }
 
 const (

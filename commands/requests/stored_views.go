@@ -80,6 +80,15 @@ func FindPlanCommit(r approval.Request) (commit answer.Span, isFound bool) {
 	return plan.Lead[i+1], true
 }
 
+// ListPlanBuildWarnings returns the warnings about builds at the time of a request.
+func ListPlanBuildWarnings(r approval.Request) answer.BuildWarnings {
+	if r.Command != command.MigrateUpInfo.Path {
+		return nil
+	}
+	plan, _ := answer.ParseView(r.PlanView)
+	return plan.BuildWarnings
+}
+
 func hasDeferButton(p answer.Part) bool {
 	isDefer := func(b answer.Button) bool { return b.Call.Path == command.MigrateDeferInfo.Path }
 	return p.Section != nil && slices.ContainsFunc(p.Section.Buttons, isDefer)

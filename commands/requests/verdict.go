@@ -19,6 +19,9 @@ func JudgeRequest(r approval.Request, facts CardFacts) ops.Severity {
 
 	views := parseStoredViews(r)
 	verdict := max(views.plan.Severity, views.shortPlan().Severity, severityOf(facts.Rehearsal))
+	if len(facts.BuildWarnings) > 0 {
+		verdict = max(verdict, ops.Warning)
+	}
 	if views.plan.NotChecked.Rehearsal != "" {
 		return max(verdict, ops.Unknown)
 	}

@@ -89,6 +89,7 @@ func NewForSlack(cfg config.Config, log *slog.Logger) (*App, error) {
 		Directory:         a.Slack,
 		FindPersonByEmail: a.Slack.FindPersonByEmail,
 		HandleNewRequest:  func(r approval.Request) { a.Scheduler.QueueRowRehearsal(r) },
+		Builds:            tools.Migrations,
 		ChannelOf:         cfg.Channel,
 		CommandsIn:        a.listCommandsIn,
 		Operator:          cfg.Operator,
