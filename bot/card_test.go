@@ -20,3 +20,19 @@ func TestApproveIsRedOnlyForDangerousChange(t *testing.T) {
 		}
 	}
 }
+
+func TestCardAndFormOfOlderVersionHaveNoBuildWarnings(t *testing.T) {
+	w := newChangeFixture(t)
+	w.requestChangeAs("U0ANA", "up orders")
+	r := w.requireFirstRequest(t, approval.Pending)
+
+	supplement := ParseCardSupplement([]byte(`{"Line":{"Title":"Since then"},"Looks":2}`))
+	if supplement.CheckCount != 2 || len(supplement.cardFacts(r).BuildWarnings) > 0 {
+		t.Errorf("got %+v, want the checks and no warning", supplement)
+	}
+
+	form := FormSubmission{Metadata: `{"Token":"old"}`}
+	if got := form.parseMetadata(); got.Token != "old" || len(got.WarnedApps) > 0 {
+		t.Errorf("got %+v, want the token and no warning", got)
+	}
+}

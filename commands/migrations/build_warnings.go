@@ -55,7 +55,8 @@ type requestedCode struct {
 	migrations  []string
 }
 
-// findUnusableBuild returns the newest build of the code, unless any build of it is ready or still running.
+// findUnusableBuild returns the newest failed or blocked build of the code, unless any build of it is ready or still
+// running. A cancelled one says nothing, because Vercel also cancels the builds that a project chooses to skip.
 func (r requestedCode) findUnusableBuild(
 	ctx context.Context, newestFirst []vercel.Deployment,
 ) (newest vercel.Deployment, isFound bool) {
@@ -71,7 +72,7 @@ func (r requestedCode) findUnusableBuild(
 			return newest, isFound
 		case hasCode && build.State.CanGoLive():
 			return vercel.Deployment{}, false
-		case hasCode && !isFound:
+		case hasCode && build.State.IsFailure() && !isFound:
 			newest = build
 			isFound = true
 		}

@@ -76,6 +76,8 @@ func TestRequestHasWarningOnlyIfNoBuildWithItsMigrationsCanGoLive(t *testing.T) 
 		"planned ERROR, unreadable READY":         failed,
 		"after BLOCKED, planned ERROR, old READY": laterBlocked,
 		"after BLOCKED, old READY":                laterBlocked,
+		"after CANCELED, planned ERROR":           failed,
+		"planned CANCELED, old READY":             "",
 		"planned READY, old READY":                "",
 		"planned QUEUED, old ERROR":               "",
 		"old ERROR, old READY":                    "",
