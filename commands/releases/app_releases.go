@@ -136,3 +136,8 @@ func subjectOrName(d vercel.Deployment) answer.Text {
 	}
 	return answer.PlainText(answer.InCurlyQuotes(d.Commit.Subject))
 }
+
+func describeUnusableBuild(d vercel.Deployment) string {
+	problem := command.DescribeUnusableState(d.State)
+	return "The build of " + DeploymentName(d).String() + " " + problem + ", so it cannot go live."
+}

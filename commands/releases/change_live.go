@@ -143,8 +143,7 @@ func (d deployPlan) findWantedDeployment(r AppReleases) (to vercel.Deployment, e
 	case to.ID == r.Production.LiveDeployment:
 		return to, r.newDeploymentError(DeploymentName(to).String() + " is already live.")
 	case !to.State.CanGoLive():
-		problem := DeploymentName(to).String() + " " + command.DescribeUnusableState(to.State)
-		return to, r.newDeploymentError("The build of " + problem + ", so it cannot go live.")
+		return to, r.newDeploymentError(describeUnusableBuild(to))
 	case to.State != vercel.Ready:
 		return to, r.newDeploymentError(DeploymentName(to).String() + " is not ready.")
 	case d.Kind == vercel.Rollback:
