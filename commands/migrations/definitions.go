@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
@@ -100,6 +101,21 @@ func formatDifferenceLine(line definition.Line, maxRunes int) string {
 	return string(line.Sign) + " " + ops.Printable(strings.ReplaceAll(line.Text, "\t", " "), maxRunes)
 }
 
+// skipCommonBeginning keeps only a few words before the place at which a long line differs.
+func skipCommonBeginning(line definition.Line) definition.Line {
+	const keptBytes = 40
+	if utf8.RuneCountInString(line.Text) <= maxDifferenceRunes || line.Offset <= 2*keptBytes {
+		return line
+	}
+
+	start := line.Offset - keptBytes
+	if space := strings.IndexByte(line.Text[start:line.Offset], ' '); space >= 0 {
+		start += space + 1
+	}
+	line.Text = "… " + strings.ToValidUTF8(line.Text[start:], "")
+	return line
+}
+
 // excerptDifference is the difference for a card. It has no text if no lines differ, except those that a warning shows.
 func (m migrationPreview) excerptDifference() answer.Code {
 	changes := ops.Filter(m.listChangedDefinitions(), func(c definition.Change) bool {
@@ -120,7 +136,7 @@ func (m migrationPreview) excerptDifference() answer.Code {
 		headingCount++
 		lines = append(lines, formatDefinitionHeading(excerpt.Change))
 		for _, line := range excerpt.Lines {
-			lines = append(lines, formatDifferenceLine(line, maxDifferenceRunes))
+			lines = append(lines, formatDifferenceLine(skipCommonBeginning(line), maxDifferenceRunes))
 		}
 	}
 
@@ -191,15 +207,17 @@ func selectLines(changes []definition.Change) []definitionExcerpt {
 	return append(ops.Filter(excerpts, hasLines), slices.DeleteFunc(excerpts, hasLines)...)
 }
 
-// chooseHeaviestLines first takes the removed lines with words that are gone, and then the added lines with new words.
+// chooseHeaviestLines takes removed lines before added ones, and those that have only moved last. It skips repeats.
 func chooseHeaviestLines(candidates []rankedLine) (chosen []rankedLine) {
 	slices.SortStableFunc(candidates, func(a, b rankedLine) int { return cmp.Compare(b.Weight, a.Weight) })
 
+	hasTooMany := len(candidates) > maxDifferenceLines
 	isShown := map[int]bool{} // by the index of a change
 	take := func(limit int, matches func(rankedLine) bool) {
 		candidates = slices.DeleteFunc(candidates, func(line rankedLine) bool {
 			hasRoom := len(chosen) < limit && (isShown[line.change] || len(isShown) < maxDefinitionsOnCard)
-			if !hasRoom || !matches(line) {
+			isSame := func(other rankedLine) bool { return other.Line == line.Line && other.change == line.change }
+			if !hasRoom || !matches(line) || (hasTooMany && slices.ContainsFunc(chosen, isSame)) {
 				return false
 			}
 			chosen = append(chosen, line)

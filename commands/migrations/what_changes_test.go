@@ -3,6 +3,7 @@ package migrations_test
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -173,5 +174,23 @@ func TestPullRequestGetsOnlyNamesOfDefinitions(t *testing.T) {
 	f.push("4_redeem.up.sql", replaceRedeem)
 	if got := f.expectComment("public"); strings.Contains(got, "quiet") || strings.Contains(got, "max") {
 		t.Errorf("want nothing from the database in a public repository, got:\n%s", got)
+	}
+}
+
+func TestCardShowsWhereLongLinesDifferAndSkipsRepeats(t *testing.T) {
+	beginning := "RETURNS TABLE(" + strings.Repeat("größe integer, ", 20)
+	long := newLine(definition.Removed, 1, beginning+"is_paying boolean)")
+	long.Offset = len(beginning)
+	repeated := slices.Repeat([]definition.Line{newLine(definition.Removed, 2, "AND NOT deleted")}, 9)
+
+	changes := []definition.Change{newReplacedFunction("list", append(repeated, long)...)}
+	got := formatCard(t, newComparedFixture(t, replaceRedeem, compare.Report{Definitions: changes}))
+
+	const want = `Function list:
+  - AND NOT deleted
+  - … größe integer, größe integer, is_paying boolean)
+  … 8 more lines in the full plan`
+	if !strings.Contains(got, want) {
+		t.Errorf("got:\n%s\nwant:\n%s", got, want)
 	}
 }

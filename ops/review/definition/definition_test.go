@@ -3,11 +3,13 @@ package definition
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/catalog"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/testkit"
@@ -147,18 +149,32 @@ func splitFunction(body string) []codeLine {
 	return (&object{kind: Function, sql: "FUNCTION f()\nAS $function$" + body + "$function$"}).splitLines(Mask{})
 }
 
-func TestOnlyLinesWithMissingWordsHaveWeight(t *testing.T) {
-	before := splitFunction("SELECT a\nFROM orders\nWHERE paid\nORDER BY a")
-	after := splitFunction("SELECT a\nFROM public.orders\nORDER BY a")
-
-	var weighed []string
-	for _, line := range compareLines(before, after) {
-		if line.Sign == Removed && line.Weight > 0 {
-			weighed = append(weighed, line.Text)
+func TestOnlyChangedLinesHaveWeight(t *testing.T) {
+	const old = "SELECT a\nFROM orders\nWHERE paid\nORDER BY a"
+	for present, want := range map[string]string{
+		"SELECT a\nFROM public.orders\nORDER BY a":                             "WHERE paid",
+		"SELECT a, b\nFROM orders WHERE paid AND b\nORDER BY a":                "",
+		"SELECT a, paid\nFROM orders\nWHERE a > 0\nORDER BY a":                 "WHERE paid",
+		"SELECT 1;\nORDER BY a;\nSELECT 2;\nSELECT a\nFROM orders\nWHERE paid": "",
+	} {
+		var weighed []string
+		for _, line := range compareLines(splitFunction(old), splitFunction(present)) {
+			if line.Sign == Removed && line.Weight > 0 {
+				weighed = append(weighed, line.Text)
+			}
+		}
+		if got := strings.Join(weighed, "|"); got != want {
+			t.Errorf("%q: removed lines with weight = %q, want %q", present, got, want)
 		}
 	}
-	if got := strings.Join(weighed, "|"); got != "WHERE paid" {
-		t.Errorf("removed lines with weight = %q, want only the condition", got)
+}
+
+func TestOffsetIsWhereLinesBeginToDiffer(t *testing.T) {
+	lines := compareLines(splitFunction("  SELECT é, b, c"), splitFunction("PERFORM 1;\nselect é,  c"))
+
+	got := ops.Map(lines[1:], func(line Line) string { return line.Text[line.Offset:] })
+	if want := []string{"b, c", "PERFORM 1;", "c"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 

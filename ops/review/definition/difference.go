@@ -1,7 +1,6 @@
 package definition
 
 import (
-	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -27,19 +26,26 @@ type Line struct {
 	// Weight is higher the more of the line's words the other definition lacks. It is 0 for a line that has only moved,
 	// or that the other definition extends.
 	Weight float64
+	// Offset is where Text begins to differ from the most similar line at this place in the other definition.
+	Offset int
 }
 
 // compareLines ignores letter case, needless quotes, and line breaks at other places.
 func compareLines(before, after []codeLine) (lines []Line) {
-	oldCounts := countTerms(before)
-	newCounts := countTerms(after)
+	old := newVocabulary(before)
+	present := newVocabulary(after)
 	var preceding, removed, added []codeLine
 	endDifference := func() {
 		if joinTerms(removed...) != joinTerms(added...) {
-			lines = append(lines, slices.Concat(
-				weighLines(Kept, preceding, nil, nil),
-				weighLines(Removed, removed, oldCounts, newCounts),
-				weighLines(Added, added, newCounts, oldCounts))...)
+			for _, line := range preceding {
+				lines = append(lines, Line{Sign: Kept, Text: line.text})
+			}
+			for _, line := range removed {
+				lines = append(lines, Line{Removed, line.text, old.weigh(line, present), line.findOffset(added)})
+			}
+			for _, line := range added {
+				lines = append(lines, Line{Added, line.text, present.weigh(line, old), line.findOffset(removed)})
+			}
 		}
 		removed = nil
 		added = nil
@@ -90,26 +96,17 @@ func joinTerms(lines ...codeLine) string {
 	return strings.Join(ops.Map(lines, func(l codeLine) string { return strings.Join(l.terms, " ") }), " ")
 }
 
-func countTerms(lines []codeLine) map[string]int {
-	counts := map[string]int{}
-	for _, line := range lines {
-		for _, term := range line.terms {
-			counts[term]++
-		}
-	}
-	return counts
-}
+// maxComparedLines limits the search for a similar line. Longer differences are rewritten code.
+const maxComparedLines = 50
 
-// weighLines adds up, for the terms of each line, which share of their uses the other definition lacks.
-func weighLines(sign Sign, lines []codeLine, ownCounts, otherCounts map[string]int) []Line {
-	return ops.Map(lines, func(line codeLine) Line {
-		weighed := Line{Sign: sign, Text: line.text}
-		for _, term := range slices.Compact(slices.Sorted(slices.Values(line.terms))) {
-			missing := ownCounts[term] - otherCounts[term]
-			if missing > 0 && !strings.Contains("(),;.:", term) {
-				weighed.Weight += float64(missing) / float64(ownCounts[term])
-			}
+func (c codeLine) findOffset(others []codeLine) int {
+	longest := 0
+	for _, other := range others[:min(len(others), maxComparedLines)] {
+		count := 0
+		for count < min(len(c.terms), len(other.terms)) && c.terms[count] == other.terms[count] {
+			count++
 		}
-		return weighed
-	})
+		longest = max(longest, count)
+	}
+	return c.offsets[min(longest, len(c.terms)-1)]
 }

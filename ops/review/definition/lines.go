@@ -11,8 +11,9 @@ import (
 
 // codeLine is a line of a definition without its secrets, comments and indentation.
 type codeLine struct {
-	text  string
-	terms []string // its tokens, the same in any letter case and with needless quotes
+	text    string
+	terms   []string // its tokens, the same in any letter case and with needless quotes
+	offsets []int    // of the terms in the text
 }
 
 // wordsThatBeginLines split the long lines that PostgreSQL writes. The lines of a function are those of its author.
@@ -29,9 +30,9 @@ func (o *object) splitLines(mask Mask) (lines []codeLine) {
 	}
 
 	var text strings.Builder
-	var terms []string
+	var line codeLine
 	endLine := func() {
-		line := codeLine{text: strings.TrimSpace(text.String()), terms: terms}
+		line.text = strings.TrimRight(text.String(), " \t\r")
 		if o.kind == View { // the last column would differ after a further one
 			line = line.trimSeparator()
 		}
@@ -39,7 +40,7 @@ func (o *object) splitLines(mask Mask) (lines []codeLine) {
 			lines = append(lines, line)
 		}
 		text.Reset()
-		terms = nil
+		line = codeLine{}
 	}
 
 	for kind, token := range splitTokens(mask.Apply(o.sql)) {
@@ -51,11 +52,12 @@ func (o *object) splitLines(mask Mask) (lines []codeLine) {
 			if i > 0 {
 				endLine()
 			}
-			if kind == ops.SQLBlank {
-				text.WriteByte(' ')
-			} else if strings.TrimSpace(part) != "" {
+			if part = strings.TrimSpace(part); part != "" {
+				line.offsets = append(line.offsets, text.Len())
+				line.terms = append(line.terms, normalizeToken(kind, part))
 				text.WriteString(part)
-				terms = append(terms, normalizeToken(kind, part))
+			} else if text.Len() > 0 {
+				text.WriteByte(' ')
 			}
 		}
 	}
@@ -66,7 +68,8 @@ func (o *object) splitLines(mask Mask) (lines []codeLine) {
 
 func (c codeLine) trimSeparator() codeLine {
 	if strings.HasSuffix(c.text, ",") || strings.HasSuffix(c.text, ";") {
-		return codeLine{text: c.text[:len(c.text)-1], terms: c.terms[:len(c.terms)-1]}
+		c.text = c.text[:len(c.text)-1]
+		c.terms = c.terms[:len(c.terms)-1]
 	}
 	return c
 }

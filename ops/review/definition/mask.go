@@ -86,8 +86,9 @@ func (m Mask) writeCode(masked *strings.Builder, sql string, mayUseKeys bool) {
 }
 
 const (
-	minKeyLength  = 8  // shorter strings are shown
-	minLongLength = 16 // shorter strings are shown if they are plain words
+	maxSeparatorLength = 2  // such strings are always shown
+	minKeyLength       = 8  // shorter strings are shown
+	minLongLength      = 16 // shorter strings are shown if they are plain words
 )
 
 var (
@@ -99,9 +100,9 @@ var (
 func (m Mask) mayShow(literal string, previous [2]string, mayUseKeys bool) bool {
 	content := strings.TrimSuffix(strings.TrimPrefix(literal, "'"), "'")
 	switch {
-	case content == "", m.names[content], strings.Contains(m.shownSQL, literal):
+	case len(content) <= maxSeparatorLength, m.names[content], strings.Contains(m.shownSQL, literal):
 		return true
-	case previous == [2]string{"raise", "exception"}: // each caller can get this message
+	case previous[0] == "raise" && slices.Contains(levelsForCallers, previous[1]):
 		return true
 	case slices.Contains(tokensBeforeNames, previous):
 		return plainName.MatchString(content)
@@ -110,6 +111,9 @@ func (m Mask) mayShow(literal string, previous [2]string, mayUseKeys bool) bool 
 	}
 	return len(content) < minKeyLength || (len(content) < minLongLength && plainWords.MatchString(content))
 }
+
+// levelsForCallers are those of the messages that each caller of a function gets.
+var levelsForCallers = []string{"exception", "warning", "notice"}
 
 // tokensBeforeNames precede the name of a setting, or a key or path in a JSON document.
 var tokensBeforeNames = [][2]string{{"current_setting", "("}, {"-", ">"}, {">", ">"}, {"#", ">"}}

@@ -47,6 +47,8 @@ func TestMaskKeepsWhatReadersNeed(t *testing.T) {
 		"current_setting('request.jwt.claims', true)::jsonb -> 'organizationRoles' #>> '{app_metadata,role}'",
 		"RAISE EXCEPTION 'Only an owner may delete this app'",
 		"hmac(body, 'a long text that the file has', '')",
+		"RAISE NOTICE 'Moved % comments to the new submission'",
+		"md5(split_part(email, '@', 1) || ', ')",
 		"current_user = 'supabase_auth_admin'",
 	} {
 		if got := mask.Apply(sql); got != sql {
