@@ -228,6 +228,8 @@ func chooseHeaviestLines(candidates []rankedLine) (chosen []rankedLine) {
 
 	isLost := func(line rankedLine) bool { return line.Sign == definition.Removed && line.Weight > 0 }
 	isNew := func(line rankedLine) bool { return line.Sign == definition.Added && line.Weight > 0 }
+	isFirstLost := func(line rankedLine) bool { return isLost(line) && !isShown[line.change] }
+	take(maxDifferenceLines, isFirstLost) // so that one rewritten definition does not hide the others
 	take(maxDifferenceLines-minAddedLines, isLost)
 	take(maxDifferenceLines, func(line rankedLine) bool { return isNew(line) && isShown[line.change] })
 	take(maxDifferenceLines, isLost)

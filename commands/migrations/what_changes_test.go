@@ -194,3 +194,19 @@ func TestCardShowsWhereLongLinesDifferAndSkipsRepeats(t *testing.T) {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
 	}
 }
+
+func TestRewrittenFunctionLeavesRoomForOthers(t *testing.T) {
+	var rewritten []definition.Line
+	for i := range 20 {
+		rewritten = append(rewritten, newLine(definition.Removed, 5, fmt.Sprintf("PERFORM step_%d();", i)))
+	}
+	changes := []definition.Change{
+		newReplacedFunction("rewritten", rewritten...),
+		newReplacedFunction("finish", newLine(definition.Removed, 1, "FOR UPDATE")),
+	}
+
+	got := formatCard(t, newComparedFixture(t, replaceRedeem, compare.Report{Definitions: changes}))
+	if want := "Function finish:\n  - FOR UPDATE\n  … 13 more lines"; !strings.Contains(got, want) {
+		t.Errorf("got:\n%s\nwant:\n%s", got, want)
+	}
+}
