@@ -214,7 +214,7 @@ func (a announcementOfMerges) buildOfferView(draft approval.Request) answer.View
 	warning, smallPrint := a.Bot.ExplainRequestButton(m.Target)
 	view := requests.OfferView(draft, warning)
 	if len(view.Notes) > 0 { // the first one ends with the commit's id
-		view.Notes[0] = answer.Textf("%v %s by %s", view.Notes[0], answer.InCurlyQuotes(m.Commit.Subject), m.Commit.Author)
+		view.Notes[0] = answer.Textf("%v by %s", view.Notes[0], m.Commit.Author)
 	}
 	view.Notes = append(answer.NonEmptyTexts(smallPrint), view.Notes...)
 	for _, app := range a.listWaitingApps(m.Target) {
