@@ -204,7 +204,7 @@ func describeUsage(s compare.LiveStatement) answer.Text {
 	case !last.Before.IsZero() && time.Since(last.Before) >= minShownPause:
 		return answer.Textf("%s, no call since %v", role, answer.MomentSpan(last.Before))
 	case !last.After.IsZero():
-		return answer.Textf("%s, %v, last call after %v", role, describeCalls(s), answer.MomentSpan(last.After))
+		return answer.Textf("%s, %v, last call %v or later", role, describeCalls(s), answer.MomentSpan(last.After))
 	}
 	return answer.Textf("%s, %v", role, describeCalls(s))
 }

@@ -38,7 +38,7 @@ func TestCardSaysWhenFailingStatementWasLastCalled(t *testing.T) {
 	}{
 		"stopped":    {48 * time.Hour, 0, nil, ops.OK, "(web, no call since TIME) would fail: column"},
 		"paused":     {3 * time.Hour, 0, nil, ops.Warning, "(web, no call since TIME) will fail"},
-		"sent":       {time.Hour, 9, nil, ops.Warning, "(web, 40 calls a minute, last call after TIME) will fail"},
+		"sent":       {time.Hour, 9, nil, ops.Warning, "(web, 40 calls a minute, last call TIME or later) will fail"},
 		"just read":  {time.Second, 0, nil, ops.Warning, "(web, 40 calls a minute) will fail"},
 		"unreadable": {48 * time.Hour, 0, errors.New("down"), ops.Warning, "(web, 40 calls a minute) will fail"},
 	} {
