@@ -8,6 +8,8 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/review/compare"
 	"github.com/dbbot/dbbot/ops/review/harm"
+	"github.com/dbbot/dbbot/ops/review/lint"
+	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/trend"
 )
 
@@ -98,5 +100,25 @@ func TestStatementsWithOneCauseAreOneHarm(t *testing.T) {
 
 	if got := listStatementHarms(failing, ops.Warning, nil); len(got) != 1 || len(got[0].Statements) != len(failing) {
 		t.Errorf("got %+v, want one harm with all statements", got)
+	}
+}
+
+func TestPrismaWarningAboutRecreatedColumnNeedsNoRepeatIfColumnIsEmpty(t *testing.T) {
+	const recreated = "The `note` column on the `orders` table would be dropped and recreated."
+	const other = "The primary key for the `orders` table will be changed."
+	steps := []lint.ParsedStep{{Script: script.Script{PrismaWarnings: []string{recreated, other}}}}
+
+	for name, tt := range map[string]struct {
+		finding lint.Finding
+		want    []string
+	}{
+		"empty":        {lint.Finding{Rule: "drop-column", Level: lint.Note}, []string{other}},
+		"another file": {lint.Finding{Rule: "drop-column", Level: lint.Note, Step: 1}, []string{recreated, other}},
+		"another note": {lint.Finding{Rule: "drop-table", Level: lint.Note}, []string{recreated, other}},
+	} {
+		result := Result{Evidence: Evidence{TracedSteps: steps, Findings: []lint.Finding{tt.finding}}}
+		if got := result.listUncheckedPrismaWarnings(0); !slices.Equal(got, tt.want) {
+			t.Errorf("%s: got %q, want %q", name, got, tt.want)
+		}
 	}
 }

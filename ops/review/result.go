@@ -176,7 +176,13 @@ func (r Result) listUncheckedPrismaWarnings(step int) []string {
 		return warnings
 	}
 
+	isEmptyColumn := func(f lint.Finding) bool { return f.Rule == "drop-column" && f.Level == lint.Note }
+	replacesEmptyColumn := slices.ContainsFunc(r.StepFindings(step), isEmptyColumn)
 	return ops.Filter(warnings, func(warning string) bool {
+		if replacesEmptyColumn && strings.Contains(warning, "would be dropped and recreated") {
+			return false
+		}
+
 		isPrefix := func(prefix string) bool { return strings.HasPrefix(warning, prefix) }
 		return !slices.ContainsFunc(prismaRowWarnings, isPrefix)
 	})

@@ -46,8 +46,13 @@ func checkDropColumn(s *judgedStatement, table string, c *pg.AlterTableCmd) {
 
 	tableName, name := schema.DisplayName(table), truncateName(c.GetName())
 	f := s.markDataLoss(Finding{Table: table, Name: c.GetName()}.withMessage("The column %s of %s is dropped.", name, tableName))
+	mayBeHarmless := s.wereLiveStatementsTried() && !s.schema.HaveRowsChanged(table) // the plan may have filled it
 	switch count, isExact := s.countValues(table, c.GetName()); {
 	case count > 0 && !f.LosesData && s.schema.HaveRowsChanged(table): // an earlier statement has emptied the table
+	case isExact && count == 0 && mayBeHarmless && s.addsColumnAgain(table, c.GetName()):
+		f.Level = Note
+		f.LosesData = false
+		f.Why = "It has no values now, and the file adds it again."
 	case isExact && count == 0:
 		f.Level, f.LosesData, f.Why = Warning, false, "It has no values now. "+usersFailText
 	case isExact:
@@ -56,13 +61,33 @@ func checkDropColumn(s *judgedStatement, table string, c *pg.AlterTableCmd) {
 		f = f.withMessage("Deletes the values of %s.%s in about %s.", tableName, name, schema.FormatRows(count))
 	}
 
-	if !f.LosesData {
+	if !f.LosesData && f.Level != Note {
 		f.Plural = access.NewPlural("These empty columns are dropped:", usersOfAllFailText, tableName+"."+name)
 	}
 	if newName := s.findPossibleNewName(table, c.GetName()); newName != "" {
 		f.Rename = &Rename{OldName: c.GetName(), NewName: newName, IsGuess: true}
 	}
 	s.addRelevantFinding(f)
+}
+
+// addsColumnAgain reports whether the file leaves a column with this name. Prisma changes some types like this.
+func (j *judgedStatement) addsColumnAgain(table, name string) bool {
+	isAdded := false
+	for _, s := range j.file.Script.Statements[j.index:] {
+		if j.schema.KeyOfRelation(s.Node.GetAlterTableStmt().GetRelation()) != table {
+			continue
+		}
+
+		for _, c := range sqltree.AlterCommands(s.Node) {
+			switch {
+			case c.GetSubtype() == pg.AlterTableType_AT_DropColumn && c.GetName() == name:
+				isAdded = false
+			case c.GetSubtype() == pg.AlterTableType_AT_AddColumn && c.GetDef().GetColumnDef().GetColname() == name:
+				isAdded = true
+			}
+		}
+	}
+	return isAdded
 }
 
 // countValues counts the values of a column if that takes about a second at most, and otherwise estimates them. It returns 0 and

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dbbot/dbbot/ops/review/access"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
 )
 
@@ -158,5 +159,36 @@ func TestPrismasEnumReplacementHasNoWarningOnNewDatabase(t *testing.T) {
 
 	if got := findingsOfRule("enum-replaced", checkFiles(sampleFacts(), replace, replace)); len(got) != 2 {
 		t.Errorf("findings for an existing enum = %+v, want one for each file", got)
+	}
+}
+
+func TestEmptyColumnThatIsAddedAgainIsNoteIfLiveStatementsWereTried(t *testing.T) {
+	const replace = "ALTER TABLE small DROP note, ADD note int"
+	withStatements := &Comparison{Traffic: access.Traffic{ActiveRoles: []string{"web"}}}
+
+	for name, tt := range map[string]struct {
+		sql        string
+		count      int64
+		comparison *Comparison
+		want       Level
+	}{
+		"one statement":      {replace, 0, withStatements, Note},
+		"two statements":     {"ALTER TABLE small DROP note; ALTER TABLE small ADD note int", 0, withStatements, Note},
+		"another column":     {"ALTER TABLE small DROP note, ADD remark int", 0, withStatements, Warning},
+		"another table":      {"ALTER TABLE small DROP note; ALTER TABLE big ADD note int", 0, withStatements, Warning},
+		"dropped again":      {replace + "; ALTER TABLE small DROP note", 0, withStatements, Warning},
+		"filled first":       {"UPDATE small SET note = 'a'; " + replace, 0, withStatements, Warning},
+		"values":             {replace, 99, withStatements, Severe},
+		"not counted":        {replace, CountTimedOut, withStatements, Severe},
+		"unknown statements": {replace, 0, &Comparison{}, Warning},
+		"no rehearsal":       {replace, 0, nil, Warning},
+	} {
+		step := parseStep(tt.sql)
+		step.Rehearsal.Comparison = tt.comparison
+
+		findings := findingsOfRule("drop-column", Check([]ParsedStep{step}, factsWithCount(tt.count, tt.sql)))
+		if got := WorstUnallowedLevel(findings); got != tt.want {
+			t.Errorf("%s: got %q, want %q", name, got, tt.want)
+		}
 	}
 }
