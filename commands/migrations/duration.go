@@ -131,7 +131,8 @@ func describeBlockedTables(tables []blockedTable) (lines []answer.Text) {
 		durations[t.lock.BlockedAccess()] = t.describeDuration()
 	}
 
-	for _, group := range ops.GroupBy(tables, func(t blockedTable) string { return durations[t.lock.BlockedAccess()] }) {
+	findDuration := func(t blockedTable) string { return durations[t.lock.BlockedAccess()] }
+	for _, group := range ops.GroupBy(tables, findDuration) {
 		lines = append(lines, answer.Textf("%v %s", describeBlockedAccess(group), group[0].describeDuration()))
 	}
 	return lines

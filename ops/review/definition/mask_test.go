@@ -13,7 +13,7 @@ func TestMaskHidesWhatMayBeKey(t *testing.T) {
 	mask := NewMask([]string{"UPDATE settings SET api_key = 'hunter2 of the file'"})
 	for name, sql := range map[string]string{
 		"key of hmac":            wrapInFunction("SELECT hmac(payload, 'hunter2', 'sha256')"),
-		"short key in variable":  wrapInFunction("DECLARE k text := 'hunter2'; BEGIN RETURN pgp_sym_encrypt(v, k); END"),
+		"short key in variable":  wrapInFunction("DECLARE k text := 'hunter2'; BEGIN RETURN pgp_sym_encrypt(v,k); END"),
 		"passphrase":             wrapInFunction("SELECT given = 'correct horse hunter staple'"),
 		"short random string":    wrapInFunction("SELECT given = 'hunter2Xy'"),
 		"secret name":            wrapInFunction("SELECT token =\n'hunter'"),
