@@ -186,7 +186,8 @@ func TestLiveStatementsDecideWhetherRowSecurityBreaksApplication(t *testing.T) {
 	url := startServer(t)
 	clustertest.Exec(t, url, "CREATE ROLE authenticated")
 	owner := connectAs(t, url, "app")
-	const schemaSQL = "CREATE TABLE notes (id int); GRANT SELECT, INSERT, UPDATE, DELETE ON notes TO authenticated"
+	const schemaSQL = `CREATE TABLE notes (id int PRIMARY KEY);
+		GRANT SELECT, INSERT, UPDATE, DELETE ON notes TO authenticated`
 	const enable = "ALTER TABLE notes ENABLE ROW LEVEL SECURITY;"
 	const allowReads = enable + "CREATE POLICY reads ON notes FOR SELECT USING (true)"
 	const closed = "authenticated can no longer read or write any rows of notes."
