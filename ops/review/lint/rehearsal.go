@@ -101,7 +101,7 @@ func (j *judgedStatement) wasTriedWithRealRights() bool {
 
 func (j *judgedStatement) wasCompared() bool { return j.file.Rehearsal.Comparison != nil }
 
-// wereLiveStatementsTried reports whether the rehearsal knew all statements of the application.
-func (j *judgedStatement) wereLiveStatementsTried() bool {
+// areLiveStatementsKnown reports whether the rehearsal knew all statements of the application.
+func (j *judgedStatement) areLiveStatementsKnown() bool {
 	return j.wasCompared() && len(j.file.Rehearsal.Comparison.ActiveRoles) > 0
 }

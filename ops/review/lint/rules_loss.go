@@ -46,7 +46,7 @@ func checkDropColumn(s *judgedStatement, table string, c *pg.AlterTableCmd) {
 
 	tableName, name := schema.DisplayName(table), truncateName(c.GetName())
 	f := s.markDataLoss(Finding{Table: table, Name: c.GetName()}.withMessage("The column %s of %s is dropped.", name, tableName))
-	mayBeHarmless := s.wereLiveStatementsTried() && !s.schema.HaveRowsChanged(table) // the plan may have filled it
+	mayBeHarmless := s.areLiveStatementsKnown() && !s.schema.HaveRowsChanged(table) // the plan may have filled it
 	switch count, isExact := s.countValues(table, c.GetName()); {
 	case count > 0 && !f.LosesData && s.schema.HaveRowsChanged(table): // an earlier statement has emptied the table
 	case isExact && count == 0 && mayBeHarmless && s.addsColumnAgain(table, c.GetName()):
@@ -73,21 +73,26 @@ func checkDropColumn(s *judgedStatement, table string, c *pg.AlterTableCmd) {
 // addsColumnAgain reports whether the file leaves a column with this name. Prisma changes some types like this.
 func (j *judgedStatement) addsColumnAgain(table, name string) bool {
 	isAdded := false
-	for _, s := range j.file.Script.Statements[j.index:] {
-		if j.schema.KeyOfRelation(s.Node.GetAlterTableStmt().GetRelation()) != table {
-			continue
-		}
-
-		for _, c := range sqltree.AlterCommands(s.Node) {
-			switch {
-			case c.GetSubtype() == pg.AlterTableType_AT_DropColumn && c.GetName() == name:
-				isAdded = false
-			case c.GetSubtype() == pg.AlterTableType_AT_AddColumn && c.GetDef().GetColumnDef().GetColname() == name:
-				isAdded = true
-			}
+	for _, c := range j.listAlterCommands(j.file.Script.Statements[j.index:], table) {
+		switch {
+		case c.GetSubtype() == pg.AlterTableType_AT_DropColumn && c.GetName() == name:
+			isAdded = false
+		case c.GetSubtype() == pg.AlterTableType_AT_AddColumn && c.GetDef().GetColumnDef().GetColname() == name:
+			isAdded = true
 		}
 	}
 	return isAdded
+}
+
+// listAlterCommands returns the commands with which the statements alter a table, in their order.
+func (j *judgedStatement) listAlterCommands(statements []script.Statement, table string) []*pg.AlterTableCmd {
+	var commands []*pg.AlterTableCmd
+	for _, s := range statements {
+		if j.schema.KeyOfRelation(s.Node.GetAlterTableStmt().GetRelation()) == table {
+			commands = append(commands, sqltree.AlterCommands(s.Node)...)
+		}
+	}
+	return commands
 }
 
 // countValues counts the values of a column if that takes about a second at most, and otherwise estimates them. It returns 0 and
@@ -117,19 +122,14 @@ func (j *judgedStatement) findPossibleNewName(table, name string) string {
 	statements := j.file.Script.Statements
 	var candidates []string
 	changeCount := 0
-	for _, s := range statements {
-		if j.schema.KeyOfRelation(s.Node.GetAlterTableStmt().GetRelation()) != table {
-			continue
+	for _, c := range j.listAlterCommands(statements, table) {
+		added := c.GetDef().GetColumnDef()
+		isAdded := c.GetSubtype() == pg.AlterTableType_AT_AddColumn
+		if isAdded || c.GetSubtype() == pg.AlterTableType_AT_DropColumn {
+			changeCount++
 		}
-		for _, c := range sqltree.AlterCommands(s.Node) {
-			added := c.GetDef().GetColumnDef()
-			isAdded := c.GetSubtype() == pg.AlterTableType_AT_AddColumn
-			if isAdded || c.GetSubtype() == pg.AlterTableType_AT_DropColumn {
-				changeCount++
-			}
-			if isAdded && added.GetColname() != name && j.schema.HasType(dropped, added.GetTypeName()) {
-				candidates = append(candidates, added.GetColname())
-			}
+		if isAdded && added.GetColname() != name && j.schema.HasType(dropped, added.GetTypeName()) {
+			candidates = append(candidates, added.GetColname())
 		}
 	}
 

@@ -162,7 +162,7 @@ func TestPrismasEnumReplacementHasNoWarningOnNewDatabase(t *testing.T) {
 	}
 }
 
-func TestEmptyColumnThatIsAddedAgainIsNoteIfLiveStatementsWereTried(t *testing.T) {
+func TestEmptyColumnThatIsAddedAgainIsNoteIfLiveStatementsAreKnown(t *testing.T) {
 	const replace = "ALTER TABLE small DROP note, ADD note int"
 	withStatements := &Comparison{Traffic: access.Traffic{ActiveRoles: []string{"web"}}}
 
