@@ -64,7 +64,10 @@ func readHistory(t *testing.T, w restorePointTest) restorepoint.History {
 
 func createPoint(t *testing.T, w restorePointTest) restorepoint.Point {
 	t.Helper()
-	point, err := w.Service.EnsureCanRestoreNow(t.Context(), restorepoint.PointName(7, requestedAt), time.Now(), ignoreProgress)
+	// Supabase reports whole seconds. Waiting for the next one could take all of StoreTimeout.
+	now := time.Now().Truncate(time.Second)
+	name := restorepoint.PointName(7, requestedAt)
+	point, err := w.Service.EnsureCanRestoreNow(t.Context(), name, now, ignoreProgress)
 	if err != nil || point.At.IsZero() {
 		t.Fatalf("point = %+v, %v, want one with a time", point, err)
 	}
