@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/watched"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 const watchedMigrationsTaskName = "watched_migrations"
@@ -40,8 +41,8 @@ func (t *tick) noteWatchedMigrations(ctx context.Context, database string) error
 	})
 }
 
-func findWatchedHistory(status postgres.Status) (_ watched.History, isRead bool) {
-	history, isWatched := status.MigrationHistory.Value.(watched.History)
+func findWatchedHistory(status postgres.Status) (_ toolhistory.State, isRead bool) {
+	history, isWatched := status.MigrationHistory.Value.(toolhistory.State)
 	return history, isWatched && status.MigrationHistory.Fault == nil
 }
 

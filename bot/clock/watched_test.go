@@ -17,6 +17,7 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/testkit"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 func TestWatchedDriftWakesNoDatabaseAndFailsOnlyAfterItHasWorked(t *testing.T) {
@@ -41,7 +42,7 @@ func TestWatchedDriftWakesNoDatabaseAndFailsOnlyAfterItHasWorked(t *testing.T) {
 		current := &tick{Scheduler: n.Scheduler, state: n.fakeStateDB}
 		if !step.isAsleep {
 			status := postgres.Status{ReportHeader: postgres.ReportHeader{Target: orders}}
-			status.MigrationHistory.Value = watched.History{Tables: []watched.Table{{Rows: &watched.Rows{Count: i}}}}
+			status.MigrationHistory.Value = toolhistory.State{Tables: []toolhistory.Table{{Rows: &toolhistory.Rows{Count: i}}}}
 			current.readings.statuses = []postgres.Status{status}
 		}
 
@@ -75,9 +76,9 @@ func TestWatchedDriftThatHasNeverWorkedIsAnnouncedOnce(t *testing.T) {
 		}
 
 		for i := range 100 {
-			rows := &watched.Rows{Count: i / 30} // some migrations
+			rows := &toolhistory.Rows{Count: i / 30} // some migrations
 			status := postgres.Status{ReportHeader: postgres.ReportHeader{Target: orders}}
-			status.MigrationHistory.Value = watched.History{Tables: []watched.Table{{Rows: rows}}}
+			status.MigrationHistory.Value = toolhistory.State{Tables: []toolhistory.Table{{Rows: rows}}}
 			current := &tick{Scheduler: n.Scheduler, state: n.fakeStateDB}
 			current.readings.statuses = []postgres.Status{status}
 

@@ -14,7 +14,6 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/migrate/watched"
 	"github.com/dbbot/dbbot/ops/migrator"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/postgres"
@@ -24,13 +23,14 @@ import (
 	"github.com/dbbot/dbbot/ops/review/rehearse"
 	"github.com/dbbot/dbbot/ops/tablerows"
 	"github.com/dbbot/dbbot/ops/testkit"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // FakeMigrator is a database with a migration history and facts. It remembers what ran there.
 type FakeMigrator struct {
 	Server      apply.Server
 	History     migrate.History
-	Watched     watched.History
+	Watched     toolhistory.State
 	Facts       schema.Facts
 	Drift       migrate.Drift
 	Trace       rehearse.Trace // result of Rehearse
@@ -67,7 +67,7 @@ func (f fakeSession) ReadHistory(ctx context.Context) (apply.Server, migrate.His
 	return f.migrator.ReadHistory(ctx, "")
 }
 
-func (f fakeSession) ReadWatchedHistory(context.Context) (apply.Server, watched.History, error) {
+func (f fakeSession) ReadWatchedHistory(context.Context) (apply.Server, toolhistory.State, error) {
 	return f.migrator.Server, f.migrator.Watched, f.migrator.HistoryErr
 }
 

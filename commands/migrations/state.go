@@ -63,7 +63,7 @@ func (t Tools) readDatabaseMigrationsAfterMerge(
 	var historyErr error
 	database := t.Databases[target.Database]
 	if !database.HasMigrations() {
-		return s, newNoFolderError(target, t.readWatchedRecord(ctx, target).History)
+		return s, newNoFolderError(target, t.readWatchedRecord(ctx, target).State)
 	}
 	ops.RunParallel(
 		func() { files = t.readMigrationFilesAfterMerge(ctx, wanted) },

@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/watched"
 	"github.com/dbbot/dbbot/ops/migrator"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // readWatchedMigrations is for a database without a folder. If its histories cannot be read, the last background check
@@ -24,10 +25,10 @@ func (t Tools) readWatchedMigrations(
 	d.Status = d.Set.CompareWith(migrate.History{Tool: migrate.NoTool})
 	d.watched = t.readWatchedRecord(ctx, target)
 
-	var present watched.History
+	var present toolhistory.State
 	d.server, present, d.driftErr = session.ReadWatchedHistory(ctx)
 	if d.driftErr == nil {
-		d.watched.History = present
+		d.watched.State = present
 		d.drift, d.driftErr = session.ReadDrift(ctx)
 	}
 	if gap := d.watched.ExplainGap(); gap != "" {
@@ -35,7 +36,7 @@ func (t Tools) readWatchedMigrations(
 	}
 
 	if len(d.watched.Tables) == 0 && d.drift.IsEmpty() {
-		return d, newNoFolderError(target, d.watched.History)
+		return d, newNoFolderError(target, d.watched.State)
 	}
 	return d, nil
 }
@@ -49,7 +50,7 @@ func (t Tools) readWatchedRecord(ctx context.Context, target ops.Target) watched
 	return record
 }
 
-func newNoFolderError(target ops.Target, history watched.History) error {
+func newNoFolderError(target ops.Target, history toolhistory.State) error {
 	if len(history.Tables) == 0 {
 		return &ops.Error{
 			Message: fmt.Sprintf("No folder of migrations is configured for %s.", answer.ShortName(target.Database)),
@@ -64,7 +65,7 @@ func newNoFolderError(target ops.Target, history watched.History) error {
 	}
 }
 
-func nameWatchedTools(target ops.Target, history watched.History) string {
+func nameWatchedTools(target ops.Target, history toolhistory.State) string {
 	name, tools := answer.ShortName(target.Database), history.ListTools()
 	switch len(tools) {
 	case 0:
@@ -76,7 +77,7 @@ func nameWatchedTools(target ops.Target, history watched.History) string {
 }
 
 // adviseFolderSetting returns "" unless dbbot can run one of the tools. A name may have alternatives.
-func adviseFolderSetting(history watched.History) string {
+func adviseFolderSetting(history toolhistory.State) string {
 	for _, names := range history.ListTools() {
 		for name := range strings.SplitSeq(names, " or ") {
 			if tool := migrate.Tool(strings.ToLower(name)); tool.IsSupported() {
@@ -90,7 +91,7 @@ func adviseFolderSetting(history watched.History) string {
 
 // buildWatchedStatusView is never green, because dbbot does not know what is pending.
 func (d DatabaseMigrations) buildWatchedStatusView() answer.View {
-	title := nameWatchedTools(d.Target, d.watched.History)
+	title := nameWatchedTools(d.Target, d.watched.State)
 	if d.drift.IsProblem() {
 		title += ", but its schema was changed outside migrations"
 	}
@@ -100,7 +101,7 @@ func (d DatabaseMigrations) buildWatchedStatusView() answer.View {
 	view.AddWithSeverity(d.driftSection(), d.buildWatchedHistorySection())
 
 	unchecked := d.uncheckedDriftNotes()
-	advice := answer.NonEmptyLines(adviseFolderSetting(d.watched.History))
+	advice := answer.NonEmptyLines(adviseFolderSetting(d.watched.State))
 	view.Notes = slices.Concat(unchecked, advice)
 	if len(unchecked) > 0 {
 		view.Severity = max(view.Severity, ops.Unknown)
@@ -116,7 +117,7 @@ func (d DatabaseMigrations) buildWatchedStatusView() answer.View {
 }
 
 func (d DatabaseMigrations) buildWatchedHistorySection() *answer.Section {
-	names := ops.Map(d.watched.Tables, func(table watched.Table) string { return table.Name })
+	names := ops.Map(d.watched.Tables, func(table toolhistory.Table) string { return table.Name })
 	if len(names) == 0 {
 		return nil
 	}

@@ -12,9 +12,9 @@ import (
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/migrate/watched"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/checks"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // formatVersion returns an empty string if the server did not answer.
@@ -206,7 +206,7 @@ func (d DatabaseStatus) describeMigrations() string {
 
 // describeMigrationsWithoutFolder returns "" if a folder is configured, or if dbbot has found no migrations.
 func (d DatabaseStatus) describeMigrationsWithoutFolder() string {
-	history, _ := d.Status.MigrationHistory.Value.(watched.History)
+	history, _ := d.Status.MigrationHistory.Value.(toolhistory.State)
 	if d.localMigrations != "" || len(history.Tables) == 0 {
 		return d.localMigrations
 	}

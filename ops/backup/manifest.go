@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"time"
 
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // ManifestFormat is the version of the manifest's format. A reader refuses later versions with an error that names the
@@ -108,7 +108,7 @@ type MigrationState struct {
 	Dirty   bool
 
 	// Table is set if the history has no default name. Manifests of 0.8 and older lack it.
-	Table ownership.HistoryTable `json:",omitzero"`
+	Table toolhistory.TableName `json:",omitzero"`
 }
 
 // Inventory lists and counts what a database holds, in one snapshot. After a restore, dbbot compares the inventories

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/dbbot/dbbot/ops/catalog/ownership"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // These limits define a table with far fewer rows. The minimum difference prevents warnings about small tables.
@@ -77,7 +78,7 @@ func (b Backup) countRows(newer Backup, omitted map[string]bool) rowCounts {
 
 // isMigrationHistory is true for the tables of the tools and of dbbot, which have rows again right after a reset.
 func (b Backup) isMigrationHistory(t Table) bool {
-	var configured ownership.HistoryTable
+	var configured toolhistory.TableName
 	if b.Migration != nil {
 		configured = b.Migration.Table
 	}

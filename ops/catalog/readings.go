@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/ops/catalog/ownership"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // Each reading returns one JSON value, which decodes into a Database. None needs a privilege. The caller must put
@@ -16,7 +17,7 @@ import (
 
 // PlanSQL reads from the live database what a migration may change, with sizes and use. $1 has names of relations,
 // indexes, sequences and functions, without their schemas. NULL means all. The result also has the related tables.
-func PlanSQL(history ownership.HistoryTable) string {
+func PlanSQL(history toolhistory.TableName) string {
 	grants, dependents := addList("grants"), addList("dependents")
 
 	sql := buildReading([]string{"user_relations", "user_functions", "named_relations", "relation_locks"},

@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 func TestMain(m *testing.M) { os.Exit(clustertest.Run(m)) }
@@ -19,7 +19,7 @@ func TestMain(m *testing.M) { os.Exit(clustertest.Run(m)) }
 //go:embed testdata/shop.sql
 var shopSQL string
 
-var planSQL = PlanSQL(ownership.HistoryTable{})
+var planSQL = PlanSQL(toolhistory.TableName{})
 
 // createShop returns the owner's URL, and a function that reads as a role without any privilege.
 func createShop(t *testing.T) (url string, read func(sql string, args ...any) Database) {

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // Dbmate is github.com/amacneil/dbmate. The facts about it are those of version 2.36.0.
@@ -26,7 +26,7 @@ var dbmateFiles = sectionFormat{
 }
 
 var dbmateDefinition = ToolDefinition{
-	tool: Dbmate, productName: "dbmate", DisplayName: "dbmate", HistoryTable: ownership.DbmateHistory,
+	tool: Dbmate, productName: "dbmate", DisplayName: "dbmate", HistoryTable: toolhistory.DbmateHistory,
 	OmitsFailures: true, RunsOlderFiles: true, ListsOnlyVersions: true,
 
 	missingDownReason: "has no down section",

@@ -12,15 +12,15 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // drizzleDefinition describes drizzle-kit and the migrator of drizzle-orm. They keep a row for each applied migration, take no lock and
 // write nothing about a failed migration.
 var drizzleDefinition = ToolDefinition{
 	tool: Drizzle, productName: "Drizzle",
-	DisplayName: "Drizzle", HistoryTable: ownership.DrizzleHistory,
+	DisplayName: "Drizzle", HistoryTable: toolhistory.DrizzleHistory,
 	UsesNames: true, OmitsFailures: true,
 	missingDownReason: "cannot be undone: Drizzle has no down migrations",
 	missingDownHint:   "Change schema.ts back and generate a new migration, or restore a backup.",

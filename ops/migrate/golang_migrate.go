@@ -14,13 +14,13 @@ import (
 	"github.com/golang-migrate/migrate/v4/source"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // golangMigrateDefinition describes golang-migrate, whose table has one row: the current version, and whether it is dirty.
 var golangMigrateDefinition = ToolDefinition{
 	tool: GolangMigrate, productName: "golang-migrate",
-	DisplayName: "golang-migrate", HistoryTable: ownership.GolangMigrateHistory, HasCommonFileNames: true,
+	DisplayName: "golang-migrate", HistoryTable: toolhistory.GolangMigrateHistory, HasCommonFileNames: true,
 	StoresOnlyVersion: true,
 	missingDownReason: "has no down file. golang-migrate would mark it as undone and run nothing",
 	missingDownHint:   "Write one, or restore a backup.",

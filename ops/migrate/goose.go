@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // Goose is github.com/pressly/goose. The facts about it are those of version 3.30.2.
@@ -28,7 +28,7 @@ var gooseFiles = sectionFormat{
 }
 
 var gooseDefinition = ToolDefinition{
-	tool: Goose, productName: "goose", DisplayName: "goose", HistoryTable: ownership.GooseHistory,
+	tool: Goose, productName: "goose", DisplayName: "goose", HistoryTable: toolhistory.GooseHistory,
 	OmitsFailures: true, RunsOlderFiles: true, ListsOnlyVersions: true, countsInOrderOfRuns: true,
 
 	missingDownReason: "has no down section. goose would mark it as undone and run nothing",

@@ -17,6 +17,7 @@ import (
 	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/sql/script"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // Folder is the configured place of a database's migrations.
@@ -184,7 +185,7 @@ func (s Status) IsPendingUnknown() bool {
 }
 
 // HistoryTable is the table in which a tool keeps its migration history.
-type HistoryTable = ownership.HistoryTable
+type HistoryTable = toolhistory.TableName
 
 // RequiredSchema returns the schema that must exist before a migration runs: the schema of the tool's table. For Prisma, the
 // result is dbbot's own schema, since Prisma reports a table of dbbot among the application's tables as drift. The result is

@@ -15,14 +15,14 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // prismaDefinition describes Prisma, whose table has a row for each attempt to apply a migration.
 var prismaDefinition = ToolDefinition{
 	tool: Prisma, productName: "Prisma",
-	DisplayName: "Prisma", HistoryTable: ownership.PrismaHistory,
+	DisplayName: "Prisma", HistoryTable: toolhistory.PrismaHistory,
 	UsesNames: true, ReportsOtherTables: true, IgnoresSearchPath: true,
 	existingTablesRefusal: "Prisma has no history here and refuses to start (P3005)",
 	missingDownReason:     "cannot be undone: it has no down.sql next to its migration.sql",

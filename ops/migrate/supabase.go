@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/sql/script"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 var (
@@ -32,7 +32,7 @@ var (
 // lock, and writes nothing about a failed migration.
 var supabaseDefinition = ToolDefinition{
 	tool: Supabase, productName: "Supabase",
-	DisplayName: "The Supabase CLI", HistoryTable: ownership.SupabaseHistory, HasCommonFileNames: true,
+	DisplayName: "The Supabase CLI", HistoryTable: toolhistory.SupabaseHistory, HasCommonFileNames: true,
 	OmitsFailures: true, AddedColumns: []string{"name", "statements"}, NeedsAppliedFiles: true,
 	missingDownReason: "cannot be undone: the Supabase CLI has no down migrations",
 	missingDownHint:   "Write a new migration that reverts it, or restore a backup.",

@@ -7,13 +7,13 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/migrate/watched"
 	"github.com/dbbot/dbbot/ops/review"
 	"github.com/dbbot/dbbot/ops/review/lint"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/review/livefacts"
 	"github.com/dbbot/dbbot/ops/review/rehearse"
 	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // Session reads one database for one plan, and logs in at its first read. It is not safe for concurrent use. Its errors
@@ -23,7 +23,7 @@ type Session interface {
 	// ReadHistory reads the history of the migration tool and that of dbbot. It does not wait for a running migration.
 	ReadHistory(ctx context.Context) (apply.Server, migrate.History, error)
 	// ReadWatchedHistory is for a database without a configured tool.
-	ReadWatchedHistory(ctx context.Context) (apply.Server, watched.History, error)
+	ReadWatchedHistory(ctx context.Context) (apply.Server, toolhistory.State, error)
 	// ReadDrift finds the changes of the schema outside of migrations.
 	ReadDrift(ctx context.Context) (migrate.Drift, error)
 	// TrackDrift is ReadDrift for background checks, and the only method that writes: it records the schema.
@@ -73,7 +73,7 @@ func (s *session) ReadHistory(ctx context.Context) (server apply.Server, history
 	return server, history, err
 }
 
-func (s *session) ReadWatchedHistory(ctx context.Context) (server apply.Server, history watched.History, err error) {
+func (s *session) ReadWatchedHistory(ctx context.Context) (server apply.Server, history toolhistory.State, err error) {
 	err = s.use(ctx, func(c *apply.Conn) (err error) {
 		server = c.Server()
 		history, err = c.ReadWatchedHistory(ctx)

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/postgres/ask"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // Database is the configuration of one database.
@@ -31,8 +31,8 @@ type Database struct {
 	AnswerTimeout    time.Duration // a server that is silent for this time is down; 0 means ask.DefaultAnswerTimeout
 	IsShortLived     bool          // see ask.ConnConfig
 
-	HistoryTable   ownership.HistoryTable // as configured
-	WatchedHistory HistoryQuery           // what a status reads without History; may be nil
+	HistoryTable   toolhistory.TableName // as configured
+	WatchedHistory HistoryQuery          // what a status reads without History; may be nil
 }
 
 // Reader reads databases. It keeps one connection to each of them open, so that it can still answer when the server has no

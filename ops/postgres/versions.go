@@ -6,6 +6,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // The oldest and newest versions that dbbot is tested with. An older server gets the queries of the oldest version, a newer
@@ -114,7 +115,7 @@ var sqlByVersion = map[string][]struct {
 
 // These need the schema and the name of Database.HistoryTable as the second and third argument of their query.
 var (
-	historiesSQL = ownership.HistoriesByExpressionsSQL("$2", "$3")
+	historiesSQL = toolhistory.HistoriesByExpressionsSQL("$2", "$3")
 	ownerSQL     = ownership.OwnerByExpressionsSQL("$2", "$3")
 )
 

@@ -17,9 +17,9 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/postgres/sideeffects"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // The limits of a query.
@@ -52,7 +52,7 @@ type Database struct {
 	// Timeout replaces MaxDuration and MaxExportDuration if it is not zero.
 	Timeout time.Duration
 	// History is the configured migration history, whose new columns dbbot does not grant.
-	History ownership.HistoryTable
+	History toolhistory.TableName
 }
 
 // Service runs queries, one at a time for each database.

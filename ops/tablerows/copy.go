@@ -8,8 +8,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // CopyConnection is a connection to a copy of the database from an earlier time.
@@ -21,7 +21,7 @@ type CopyConnection struct {
 	LastFileNode int64
 
 	// History is the configured migration history. Its rows never return, because the schema stays as it is.
-	History ownership.HistoryTable
+	History toolhistory.TableName
 
 	LaterFiles []LaterFile // in the order in which they ran; only a preview reads them
 

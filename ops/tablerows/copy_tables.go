@@ -9,11 +9,12 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/catalog/ownership"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // selectedTablesSQL selects the tables of a copy, and whether each is a record of a migration tool or of dbbot. $1 is
 // the name of one table, or empty. If a name means several tables, the one that a statement would use is enough.
-func selectedTablesSQL(history ownership.HistoryTable) string {
+func selectedTablesSQL(history toolhistory.TableName) string {
 	return `WITH named AS (
 		SELECT c.oid, n.nspname, c.relname, c.oid IN (` + ownership.RecordsSQL(history) + `) AS is_record
 		FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace

@@ -5,11 +5,11 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/review/compare"
 	"github.com/dbbot/dbbot/ops/tablerows"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // Otherwise, the next migration that drops a column would warn that it breaks them.
@@ -39,7 +39,7 @@ func TestOwnQueriesDoNotCountAsStatementsOfTheApplication(t *testing.T) {
 	live.run("INSERT INTO carts (customer) SELECT id FROM customers WHERE phone = '20'")
 	live.undoLast()
 
-	workload := compare.ReadWorkload(t.Context(), live.conn, ownership.HistoryTable{})
+	workload := compare.ReadWorkload(t.Context(), live.conn, toolhistory.TableName{})
 	got := ops.Map(workload.Statements, func(s compare.RecordedStatement) string { return s.Text })
 	if !slices.Equal(got, []string{typedSQL}) {
 		t.Errorf("got the statements %q, want only the typed one. %s", got, workload.UnreadReason)

@@ -18,6 +18,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/history"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // snapshot is the transaction that exported the snapshot for pg_dump.
@@ -131,7 +132,7 @@ func readMigrationState(ctx context.Context, tx pgx.Tx, source history.Source) (
 	state := &backup.MigrationState{
 		Tool: string(source.Tool), Version: status.CurrentVersion, Dirty: len(status.Failed) > 0,
 	}
-	if !ownership.IsHistoryTable(reading.Table.Schema, reading.Table.Name, ownership.HistoryTable{}) {
+	if !ownership.IsHistoryTable(reading.Table.Schema, reading.Table.Name, toolhistory.TableName{}) {
 		state.Table = reading.Table
 	}
 	return state, nil

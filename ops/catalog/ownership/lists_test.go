@@ -10,11 +10,15 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/testkit"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 var (
-	namesOfHistories = append([]string{supabaseHistorySchema, Prisma8CandidateSchema}, defaultHistoryNames...)
-	namesOfSchemas   = []string{
+	namesOfHistories = []string{
+		supabaseHistorySchema, Prisma8CandidateSchema, toolhistory.GooseHistory.Name, toolhistory.PrismaHistory.Name,
+		toolhistory.GolangMigrateHistory.Name, toolhistory.DrizzleHistory.Name,
+	}
+	namesOfSchemas = []string{
 		AuthSchema, StorageSchema, realtimeSchema, ExtensionsSchema, VaultSchema, QueueSchema, CronSchema, RecordSchema,
 		LogSchema, "graphql", "graphql_public", "pgsodium", "supabase_functions", "neon_auth",
 	}
@@ -49,7 +53,7 @@ func TestListsAreRecognizedInGoAndSQL(t *testing.T) {
 
 func TestNoOtherPackageListsHistoriesOrSchemasOfProviders(t *testing.T) {
 	// The state database has a history of its own, and the others create what tools and providers would create.
-	skippedFolders := []string{"ownership", "statedb", "testkit", "testdata", "node_modules"}
+	skippedFolders := []string{"ownership", "toolhistory", "statedb", "testkit", "testdata", "node_modules"}
 	root := os.DirFS("../../..")
 
 	checkFile := func(name string, entry fs.DirEntry, err error) error {

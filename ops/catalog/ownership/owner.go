@@ -1,11 +1,14 @@
 package ownership
 
-import "github.com/dbbot/dbbot/ops"
+import (
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/toolhistory"
+)
 
 // OwnerSQL selects the role as which the team migrates: the owner of the tool's history, else of most tables, else of the
 // database. Tables of superusers and of dbbot's roles count for the owner of the database. There is no row if that role is a
 // superuser, or if the histories of several applications have different owners.
-func OwnerSQL(configured HistoryTable) string {
+func OwnerSQL(configured toolhistory.TableName) string {
 	return OwnerByExpressionsSQL(ops.QuoteLiteral(configured.Schema), ops.QuoteLiteral(configured.Name))
 }
 
@@ -14,7 +17,7 @@ func OwnerByExpressionsSQL(schemaSQL, nameSQL string) string {
 	return `WITH home_owner AS (
     SELECT datdba FROM pg_catalog.pg_database WHERE datname = pg_catalog.current_database()),
   table_owner AS (
-    SELECT own.relowner, count(*) AS tables, bool_or((` + isHistorySQL(schemaSQL, nameSQL) + `) IS TRUE) AS has_history
+    SELECT own.relowner, count(*) AS tables, bool_or((` + toolhistory.IsHistorySQL(schemaSQL, nameSQL) + `) IS TRUE) AS has_history
     FROM pg_catalog.pg_class own JOIN pg_catalog.pg_namespace home ON home.oid = own.relnamespace
     WHERE own.relkind IN ('r', 'p') AND ` + isApplicationRelationSQL + ` GROUP BY 1),
   candidate AS (

@@ -9,8 +9,8 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/history"
-	"github.com/dbbot/dbbot/ops/migrate/watched"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // With migrate.NoTool, the histories of all known tools explain changes of the schema. Outside a transaction, most
@@ -29,13 +29,13 @@ type migrationProgress struct {
 	position             migrate.Position
 	isRunning, hasFailed bool
 	accepted             []migrate.AcceptedDifference
-	watched              watched.History // only with migrate.NoTool
+	watched              toolhistory.State // only with migrate.NoTool
 }
 
 func (c *Conn) watchesTools() bool { return c.options.Tool == migrate.NoTool }
 
 // ReadWatchedHistory finds the histories of all known tools. It returns an *ops.Error.
-func (c *Conn) ReadWatchedHistory(ctx context.Context) (watched.History, error) {
+func (c *Conn) ReadWatchedHistory(ctx context.Context) (toolhistory.State, error) {
 	found, err := history.WatchedSource{}.Read(ctx, c.Reader())
 	if err != nil {
 		return found, c.ExplainReadError(err)
@@ -75,7 +75,7 @@ func (c *Conn) explainMissingBaseline(existing existingTables) string {
 }
 
 // suspectIfMigrationMayRun takes the new differences out of the reported ones while there is a sign of a migration.
-func (c *Conn) suspectIfMigrationMayRun(ctx context.Context, compared *comparison, found watched.History) error {
+func (c *Conn) suspectIfMigrationMayRun(ctx context.Context, compared *comparison, found toolhistory.State) error {
 	if len(compared.newKeys) == 0 {
 		compared.SuspectedAt = time.Time{}
 		return nil
@@ -127,16 +127,16 @@ const migratingSessionSQL = `SELECT pid
 	ORDER BY backend_start DESC LIMIT 1`
 
 // findSignOfMigration returns a few words, or "" if there is none. A tool's lock table counts instead of sessions.
-func (c *Conn) findSignOfMigration(ctx context.Context, found watched.History, age time.Duration) (string, error) {
+func (c *Conn) findSignOfMigration(ctx context.Context, found toolhistory.State, age time.Duration) (string, error) {
 	if age > maxSuspicionAge {
 		return "", nil
 	}
-	if i := slices.IndexFunc(found.Tables, func(t watched.Table) bool { return t.IsLocked }); i >= 0 {
+	if i := slices.IndexFunc(found.Tables, func(t toolhistory.Table) bool { return t.IsLocked }); i >= 0 {
 		return "the lock of " + found.Tables[i].Tool + " is set", nil
 	}
 
-	withoutLock := ops.Filter(found.Tables, func(t watched.Table) bool { return !t.HasLockTable })
-	oids := ops.Map(withoutLock, func(t watched.Table) int64 { return t.OID })
+	withoutLock := ops.Filter(found.Tables, func(t toolhistory.Table) bool { return !t.HasLockTable })
+	oids := ops.Map(withoutLock, func(t toolhistory.Table) int64 { return t.OID })
 
 	var pid int
 	row := c.loginReader().QueryRow(ctx, migratingSessionSQL, oids, age.Seconds())

@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/watched"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 func TestEachKnownHistoryIsWatchedUnderTheNameOfItsTool(t *testing.T) {
@@ -20,7 +20,7 @@ func TestEachKnownHistoryIsWatchedUnderTheNameOfItsTool(t *testing.T) {
 	url := clustertest.NewDatabase(t)
 	sql := "CREATE TABLE migrations (bird text); CREATE VIEW alembic_version AS SELECT 1 AS version_num;"
 	want := map[string]string{}
-	for i, table := range ownership.ToolTables {
+	for i, table := range toolhistory.ToolTables {
 		schema := cmp.Or(table.OwnSchema, fmt.Sprint("app", i))
 		columns := strings.ReplaceAll(table.Columns, " ", `" text, "`)
 		sql += fmt.Sprintf(`CREATE SCHEMA %s CREATE TABLE %q ("%s" text) CREATE TABLE %s ();`,

@@ -6,6 +6,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 const roleSetting = "role"
@@ -25,7 +26,7 @@ type applicationOwner struct {
 //
 // Planning the search for the owner takes most of the time. With `query_to_xml`, the server does that only for a login
 // that may act as another role.
-func applicationOwnerSQL(history ownership.HistoryTable) string {
+func applicationOwnerSQL(history toolhistory.TableName) string {
 	searchSQL := `SELECT /* dbbot */ CASE WHEN NOT EXISTS (` + ownership.OwnedObjectsSQL + `)
 		THEN (` + ownership.OwnerSQL(history) + `) END AS oid
 	FROM pg_roles login WHERE login.rolname = session_user`

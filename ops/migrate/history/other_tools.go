@@ -5,13 +5,13 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // otherToolSQL returns an expression with the JSON of a migrate.OtherToolHistory, or NULL. It reads only the catalogue.
 // Only the application's schema counts, because services and other applications have histories in theirs.
 func (s Source) otherToolSQL() string {
-	tables := ops.Filter(ownership.ToolTables, func(t ownership.ToolTable) bool { return !t.AllowsOtherTool })
+	tables := ops.Filter(toolhistory.ToolTables, func(t toolhistory.ToolTable) bool { return !t.AllowsOtherTool })
 
 	isOfApplicationSQL := "nspname = chosen.schema"
 	if s.Tool.Definition().HistoryTable.Schema != "" { // the tool's history is not among the application's tables
@@ -26,7 +26,7 @@ func (s Source) otherToolSQL() string {
 }
 
 // toolTablesSQL returns what follows FROM, up to the end of a condition. It finds the tables c in the schemas n.
-func toolTablesSQL(tables []ownership.ToolTable) string {
+func toolTablesSQL(tables []toolhistory.ToolTable) string {
 	var rows []string
 	for place, t := range tables {
 		texts := []string{t.Tool, t.Name, t.Columns, t.OwnSchema, t.Companion, t.LockTable, t.LockColumn}

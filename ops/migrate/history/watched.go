@@ -11,7 +11,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/catalog/ownership"
-	"github.com/dbbot/dbbot/ops/migrate/watched"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // WatchedSource reads the histories of all known tools, in a database without a folder of migrations. It looks in all
@@ -30,9 +30,9 @@ func (WatchedSource) Statements() []string {
 
 	return []string{safeSettingsSQL, `WITH found AS MATERIALIZED (
 		SELECT DISTINCT ON (c.oid) c.oid, relnamespace, nspname, tool, lock_table, lock_column, ` + accessSQL + `
-		FROM ` + toolTablesSQL(ownership.ToolTables) + `
+		FROM ` + toolTablesSQL(toolhistory.ToolTables) + `
 			AND (nspname = own_schema OR NOT is_only_in_own_schema AND n.oid IN (` + ownership.SchemasSQL + `))
-		ORDER BY c.oid, place LIMIT ` + strconv.Itoa(watched.MaxTables+1) + `
+		ORDER BY c.oid, place LIMIT ` + strconv.Itoa(toolhistory.MaxTables+1) + `
 	), locks AS MATERIALIZED (
 		SELECT found.oid, lock_column, ` + accessSQL + `
 		FROM found JOIN pg_class c ON c.relname = lock_table::name AND c.relnamespace = found.relnamespace
@@ -47,12 +47,12 @@ func (WatchedSource) Statements() []string {
 }
 
 // Read needs one round trip.
-func (w WatchedSource) Read(ctx context.Context, session Session) (watched.History, error) {
+func (w WatchedSource) Read(ctx context.Context, session Session) (toolhistory.State, error) {
 	var answer []byte
 	var batch pgx.Batch
 	queueValue(&batch, w.Statements(), &answer)
 	if err := session.SendBatch(ctx, &batch).Close(); err != nil {
-		return watched.History{}, err
+		return toolhistory.State{}, err
 	}
 	return decodeWatched(answer)
 }
@@ -60,15 +60,15 @@ func (w WatchedSource) Read(ctx context.Context, session Session) (watched.Histo
 // IsOwnerBetter reports whether the role may not read a history.
 func (WatchedSource) IsOwnerBetter(answer []byte) bool {
 	history, err := decodeWatched(answer)
-	return err == nil && slices.ContainsFunc(history.Tables, watched.Table.IsUnread)
+	return err == nil && slices.ContainsFunc(history.Tables, toolhistory.Table.IsUnread)
 }
 
-// DecodeForStatus returns a watched.History.
+// DecodeForStatus returns a toolhistory.State.
 func (WatchedSource) DecodeForStatus(answer []byte, _ func(schema, table string) ops.Text) (any, error) {
 	return decodeWatched(answer)
 }
 
-func decodeWatched(answer []byte) (history watched.History, _ error) {
+func decodeWatched(answer []byte) (history toolhistory.State, _ error) {
 	if err := json.Unmarshal(answer, &history); err != nil {
 		return history, fmt.Errorf("the migration histories: %w", err)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 //go:embed schema.sql
@@ -27,8 +28,8 @@ var accessTemplateSQL string
 var effectsSQL string
 
 var (
-	schemaSQL         = buildSchemaSQL(ownership.HistoriesSQL(ownership.HistoryTable{}))
-	baselineSchemaSQL = buildSchemaSQL(ownership.UnrecordedHistoriesSQL())
+	schemaSQL         = buildSchemaSQL(toolhistory.HistoriesSQL(toolhistory.TableName{}))
+	baselineSchemaSQL = buildSchemaSQL(toolhistory.UnrecordedHistoriesSQL())
 	accessSQL         = ownershipReplacer.Replace(accessTemplateSQL)
 )
 

@@ -1,3 +1,5 @@
+// Package watched records when tools that dbbot does not run have migrated. It takes each change of a history table
+// for a migration.
 package watched
 
 import (
@@ -7,6 +9,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/task"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // Records has a record for each database without a folder of migrations, by its name in the configuration.
@@ -22,7 +25,7 @@ const (
 
 type Record struct {
 	Source string // changes when the configuration names another database
-	History
+	toolhistory.State
 	Changes []Change // the oldest first
 }
 
@@ -71,26 +74,26 @@ func ReadRecord(ctx context.Context, store task.Store, database string) (Record,
 }
 
 // AddReading notes what has changed since the last reading. The first reading of a source shows no change.
-func (r *Record) AddReading(source string, present History, now time.Time) {
+func (r *Record) AddReading(source string, present toolhistory.State, now time.Time) {
 	if r.Source != source {
-		*r = Record{Source: source, History: present}
+		*r = Record{Source: source, State: present}
 		return
 	}
 
-	for _, change := range listChanges(r.History, present) {
+	for _, change := range listChanges(r.State, present) {
 		change.SeenAt = now
 		if !slices.Contains(r.Changes, change) {
 			r.Changes = append(r.Changes, change)
 		}
 	}
-	r.History = present
+	r.State = present
 	r.Changes = r.Changes[max(0, len(r.Changes)-maxChanges):]
 }
 
-func listChanges(earlier, present History) (changes []Change) {
-	isComplete := max(len(earlier.Tables), len(present.Tables)) <= MaxTables
+func listChanges(earlier, present toolhistory.State) (changes []Change) {
+	isComplete := max(len(earlier.Tables), len(present.Tables)) <= toolhistory.MaxTables
 	for _, old := range earlier.Tables {
-		table, exists := present.findTable(old.Name)
+		table, exists := present.FindTable(old.Name)
 		switch {
 		case !exists && !isComplete:
 		case table.OID != old.OID:
@@ -104,16 +107,12 @@ func listChanges(earlier, present History) (changes []Change) {
 	}
 
 	for _, table := range present.Tables {
-		_, existed := earlier.findTable(table.Name)
+		_, existed := earlier.FindTable(table.Name)
 		if isComplete && !existed && !table.IsUnread() && table.Rows.Count > 0 {
 			changes = append(changes, Change{Tool: table.Tool, Kind: Migrated})
 		}
 	}
 	return changes
-}
-
-func (h History) findTable(name string) (Table, bool) {
-	return ops.Find(h.Tables, func(t Table) bool { return t.Name == name })
 }
 
 // FindLastChange returns the last change that may have happened between two times.

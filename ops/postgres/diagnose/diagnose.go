@@ -15,12 +15,12 @@ import (
 	"github.com/jackc/pgerrcode"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/ask"
 	"github.com/dbbot/dbbot/ops/postgres/checks"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/postgres/errorcause"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // Diagnoser diagnoses the databases of a Reader, and addresses that people type.
@@ -78,7 +78,7 @@ func runDiagnosis(ctx context.Context, target ops.Target, l *ask.Conn, check fun
 type diagnosisRun struct {
 	*ask.Conn
 	readsMigrations bool // the connection must also be able to read the migration history
-	history         ownership.HistoryTable
+	history         toolhistory.TableName
 	steps           []Step
 	cause           *ops.Error
 }

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 func TestStatementsOfMissingObjectsAreLeftOut(t *testing.T) {
@@ -86,7 +86,7 @@ func TestWorkloadHasNamesOfTemporaryTables(t *testing.T) {
 		/* job */ create temporary table if not exists "Batch" (id int);
 		SELECT temp INTO TEMP copied FROM weather`)
 
-	got := ReadWorkload(t.Context(), conn, ownership.GolangMigrateHistory).TemporaryNames
+	got := ReadWorkload(t.Context(), conn, toolhistory.GolangMigrateHistory).TemporaryNames
 	for _, name := range []string{"imported", "batch", "copied"} {
 		if !slices.Contains(got, name) {
 			t.Errorf("got %q, want %s among them", got, name)

@@ -3,10 +3,10 @@ package compare
 import (
 	"testing"
 
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // PostgreSQL then runs the refresh, to confirm the expected result.
@@ -27,7 +27,7 @@ func TestRecordedRefreshIsChecked(t *testing.T) {
 	execSQL(t, owner, view+index)
 	execSQL(t, owner, refresh)
 	execSQL(t, owner, `REFRESH MATERIALIZED VIEW public."Totals"`)
-	workload := ReadWorkload(t.Context(), owner, ownership.GolangMigrateHistory)
+	workload := ReadWorkload(t.Context(), owner, toolhistory.GolangMigrateHistory)
 
 	for _, tt := range []struct {
 		sql          string

@@ -13,11 +13,11 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/review/probe"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 	"github.com/dbbot/dbbot/ops/trend"
 )
 
@@ -114,7 +114,7 @@ WHERE extname = 'pg_stat_statements'`
 // ReadWorkload only reads, and is the one function of this package for the real database. The session's search path
 // must be pg_catalog. If there are too many statements, it prefers those that use one of the relations.
 func ReadWorkload(
-	ctx context.Context, conn connect.RowQuerier, history ownership.HistoryTable, relations ...string,
+	ctx context.Context, conn connect.RowQuerier, history toolhistory.TableName, relations ...string,
 ) (workload Workload) {
 	var schema string
 	var names []string
@@ -125,7 +125,7 @@ func ReadWorkload(
 
 	if err == nil {
 		sql := strings.ReplaceAll(workloadSQL, "{{schema}}", schema)
-		historyPattern := ownership.HistoryStatementPattern(history)
+		historyPattern := toolhistory.HistoryStatementPattern(history)
 		patterns := ops.Map(names, newNamePattern)
 		err = conn.QueryRow(ctx, sql, maxStatements, maxStatementLength, historyPattern, patterns).Scan(&workload)
 		workload.PreferredNames = names

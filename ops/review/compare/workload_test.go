@@ -6,10 +6,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 const usersSQL = `CREATE TABLE users (id int PRIMARY KEY, email text UNIQUE, phone text, code text, at timestamptz);
@@ -35,7 +35,7 @@ func TestLiveStatementsThatFailAfterMigrationAreReported(t *testing.T) {
 	t.Parallel()
 	url := startServer(t)
 	owner, web := connectAs(t, url, "app"), connectAs(t, url, "web")
-	history := ownership.GolangMigrateHistory
+	history := toolhistory.GolangMigrateHistory
 	if got := ReadWorkload(t.Context(), owner, history).UnreadReason; !strings.Contains(got, "not installed") {
 		t.Errorf("without the extension: got %q, want that it is not installed", got)
 	}
@@ -210,7 +210,7 @@ func TestRareStatementsOnTableOfNamedIndexArePreferred(t *testing.T) {
 	} {
 		execSQL(t, conn, tt.statement)
 		isListedFor := func(names ...string) bool {
-			listed := ReadWorkload(t.Context(), conn, ownership.GolangMigrateHistory, names...).Statements
+			listed := ReadWorkload(t.Context(), conn, toolhistory.GolangMigrateHistory, names...).Statements
 			return slices.ContainsFunc(listed, func(s RecordedStatement) bool { return s.Text == tt.statement })
 		}
 

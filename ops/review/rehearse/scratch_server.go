@@ -18,6 +18,7 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/scratchdb"
 	"github.com/dbbot/dbbot/ops/postgres/scratchserver"
 	"github.com/dbbot/dbbot/ops/review/standin"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // realDatabase reads the database for which dbbot rehearses, and has what dbbot has read about it.
@@ -42,7 +43,7 @@ type realDatabase struct {
 
 	providerSchemas []string // and the others that are not the application's
 
-	history            ownership.HistoryTable
+	history            toolhistory.TableName
 	replacedExtensions []standin.Extension // a copy gets stand-ins for them
 
 	need *scratchserver.Need // see readNeedOnce

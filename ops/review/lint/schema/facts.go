@@ -6,13 +6,13 @@
 package schema
 
 import (
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // Facts describes a database. The zero value means that nothing is known.
 type Facts struct {
-	History ownership.HistoryTable `json:"-"` // the table of the configured migration tool
+	History toolhistory.TableName `json:"-"` // the table of the configured migration tool
 
 	Tool migrate.Tool // the configured migration tool
 

@@ -1,4 +1,4 @@
-package ownership
+package toolhistory
 
 // ToolTable is the default history table of a tool. An application may use the same name, so the columns count too.
 type ToolTable struct {

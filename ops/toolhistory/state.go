@@ -1,6 +1,4 @@
-// Package watched describes the migrations of tools that dbbot does not run. It knows only their history tables, and
-// takes each change of such a table for a migration. The package history reads the tables. Begin with history.go.
-package watched
+package toolhistory
 
 import (
 	"crypto/sha256"
@@ -13,8 +11,8 @@ import (
 // MaxTables limits a reading, because a database with a schema for each customer may have thousands of histories.
 const MaxTables = 50
 
-// History has all history tables of a database. A team that has changed tools often keeps the former table.
-type History struct {
+// State has all history tables of a database. A team that has changed tools often keeps the former table.
+type State struct {
 	Tables []Table
 }
 
@@ -37,27 +35,27 @@ type Rows struct {
 func (t Table) IsUnread() bool { return t.Rows == nil }
 
 // ListTools has each name once.
-func (h History) ListTools() []string {
-	tools := ops.Map(h.Tables, func(t Table) string { return t.Tool })
+func (s State) ListTools() []string {
+	tools := ops.Map(s.Tables, func(t Table) string { return t.Tool })
 	slices.Sort(tools)
 	return slices.Compact(tools)
 }
 
 // ExplainGap says why dbbot can miss a migration. It returns "" if all histories were read.
-func (h History) ExplainGap() string {
-	if len(h.Tables) > MaxTables {
+func (s State) ExplainGap() string {
+	if len(s.Tables) > MaxTables {
 		return fmt.Sprintf("The database has more than %d migration histories.", MaxTables)
 	}
-	if table, isFound := ops.Find(h.Tables, Table.IsUnread); isFound {
+	if table, isFound := ops.Find(s.Tables, Table.IsUnread); isFound {
 		return "dbbot's role may not read " + ops.PrintableName(table.Name) + ". Set migrate_url to a role that may."
 	}
 	return ""
 }
 
 // ComputeSum returns a text that changes with each migration. It is empty if no history was read.
-func (h History) ComputeSum() string {
+func (s State) ComputeSum() string {
 	var all []byte
-	for _, table := range h.Tables {
+	for _, table := range s.Tables {
 		if !table.IsUnread() {
 			all = fmt.Appendln(all, table.Name, table.OID, table.Rows.Count, table.Rows.Sum)
 		}
@@ -66,4 +64,8 @@ func (h History) ComputeSum() string {
 		return ""
 	}
 	return fmt.Sprintf("%x", sha256.Sum256(all))
+}
+
+func (s State) FindTable(name string) (Table, bool) {
+	return ops.Find(s.Tables, func(t Table) bool { return t.Name == name })
 }
