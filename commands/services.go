@@ -43,6 +43,7 @@ type Services struct {
 	Rehearsals migrations.Rehearser
 	Statements rows.StatementRunner
 	Losses     restores.LossFinder
+	Histories  command.HistoryReader
 
 	BackupReader    backups.BackupReader
 	BackupTaker     backups.BackupTaker

@@ -127,6 +127,7 @@ func newRestoreTools(s Services, t Tools) restores.Tools {
 		RequiredBackups: s.RequiredBackups,
 		Alarms:          s.Alarms,
 		Losses:          s.Losses,
+		Histories:       s.Histories,
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/incidents"
+	"github.com/dbbot/dbbot/commands/losses"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/commands/restores"
@@ -139,8 +140,8 @@ func (fakeTools) DropExpiredUndoTables(context.Context, string, time.Time) error
 
 func (fakeTools) RepairUndoTables(context.Context, string) (int, error) { return 0, nil }
 
-func (fakeTools) CheckLosses(context.Context, postgres.Status, bool) ([]problem.Problem, error) {
-	return nil, nil
+func (fakeTools) CheckLosses(context.Context, postgres.Status, bool) (losses.Result, error) {
+	return losses.Result{}, nil
 }
 
 func (fakeTools) FindAuthorEmail(context.Context, ops.Target, string) string { return "" }

@@ -3,11 +3,13 @@ package clock
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/dbbot/dbbot/commands/losses"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/problem"
@@ -33,12 +35,24 @@ func (t *tick) checkLosses(ctx context.Context, d Database) error {
 		return errSkipped
 	}
 
-	results, err := t.Losses.CheckLosses(ctx, status, d.Watches(problem.DataWiped))
-	if len(results) == 0 { // nothing was read, so no loss has ended
+	found, err := t.Losses.CheckLosses(ctx, status, d.Watches(problem.DataWiped))
+	if len(found.Problems) == 0 { // nothing was read, so no loss has ended
 		return err
 	}
 
-	return errors.Join(err, t.reportLosses(ctx, d.Name, results))
+	return errors.Join(err, t.reportLosses(ctx, d.Name, found.Problems), t.announceDropped(ctx, status.Target, found))
+}
+
+// announceDropped posts one notice about the tables that a watched migration has dropped.
+func (t *tick) announceDropped(ctx context.Context, target ops.Target, found losses.Result) error {
+	tables := found.Dropped.Tables
+	if len(tables) == 0 || t.ChannelOf(target.Database) == "" {
+		return nil
+	}
+
+	key := fmt.Sprint("dropped tables ", target.Database, " ", tables[0].OID, " ", tables[0].GoodAt.Unix())
+	view := losses.BuildDroppedNotice(target, found.Dropped)
+	return t.postOrUpdateNotice(ctx, t.state, target, key, view, audit.TablesDropped)
 }
 
 // reportLosses also closes the losses of data that a check no longer lists.

@@ -7,6 +7,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/incidents"
+	"github.com/dbbot/dbbot/commands/losses"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/commands/restores"
@@ -32,7 +33,7 @@ type IncidentTools interface {
 
 // LossTools is what the scheduler uses of losses.Tools.
 type LossTools interface {
-	CheckLosses(ctx context.Context, status postgres.Status, watchesData bool) ([]problem.Problem, error)
+	CheckLosses(ctx context.Context, status postgres.Status, watchesData bool) (losses.Result, error)
 }
 
 // ServerReader is what the scheduler uses of postgres.Reader.

@@ -3,6 +3,7 @@
 package losses
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,12 +28,18 @@ type Tools struct {
 	Records   task.Store
 }
 
+// Result is what a check has found. Each open loss of data is a problem of its own, and those that it omits are over.
+type Result struct {
+	Problems []problem.Problem
+	Dropped  loss.Dropped // needs a notice if it has tables
+}
+
 // CheckLosses compares a database with its record, and updates that. If only a part cannot be read, it returns the
-// problems together with the error. Each open loss of data is a problem of its own, and those that it omits are over.
-func (t Tools) CheckLosses(ctx context.Context, status postgres.Status, watchesData bool) ([]problem.Problem, error) {
+// result together with the error.
+func (t Tools) CheckLosses(ctx context.Context, status postgres.Status, watchesData bool) (Result, error) {
 	database := status.Target.Database
 	if status.Server.Fault != nil {
-		return nil, status.Server.Fault
+		return Result{}, status.Server.Fault
 	}
 
 	tool := t.Databases[database].Migrations.Tool
@@ -55,7 +62,7 @@ func (t Tools) CheckLosses(ctx context.Context, status postgres.Status, watchesD
 		*record = next
 	})
 	if err != nil {
-		return nil, err
+		return Result{}, err
 	}
 
 	if connect.IsLockTimeout(contentsErr) { // usually a migration; a lock that lasts has its own alarm
@@ -66,7 +73,7 @@ func (t Tools) CheckLosses(ctx context.Context, status postgres.Status, watchesD
 		return t.describeWipe(ctx, database, wipe)
 	})
 	results = append(results, describeRoles(database, next.Roles))
-	return results, errors.Join(contentsErr, rolesErr)
+	return Result{Problems: results, Dropped: next.Contents.Dropped}, errors.Join(contentsErr, rolesErr)
 }
 
 // compareContents returns the earlier contents if an error prevents the decision.
@@ -80,6 +87,9 @@ func (t Tools) compareContents(
 	if isRead && status.MigrationHistory.Fault == nil {
 		now.History = &history
 	}
+	if status.MigrationHistory.Fault == nil {
+		now.Watched = findCompleteState(status.MigrationHistory.Value)
+	}
 
 	now.Estimates, err = t.estimateRows(ctx, database, earlier.ListTables())
 	if err != nil {
@@ -89,6 +99,10 @@ func (t Tools) compareContents(
 	since, isSuspected := earlier.FindSuspicion(now)
 	if !isSuspected {
 		return earlier.Compare(now), nil
+	}
+
+	if now.Watched != nil { // a migration may have ended between the status and the estimates
+		now.Watched = cmp.Or(t.readWatchedHistories(ctx, database), now.Watched)
 	}
 
 	now.Approved, err = t.readApproved(ctx, database, since)

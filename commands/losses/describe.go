@@ -37,6 +37,9 @@ func (t Tools) describeWipe(ctx context.Context, database string, wipe loss.Wipe
 	if change, isFound := t.findWatchedMigration(ctx, database, wipe.LastGoodAt); isFound {
 		facts = append(facts, "Likely cause: "+change.DescribeWithTime())
 	}
+	if wipe.UnorderedTool != "" {
+		facts = append(facts, "The history of "+wipe.UnorderedTool+" does not say whether it went forwards or backwards")
+	}
 
 	p.Summary = strings.Join(facts, ". ")
 	p.Since = wipe.LastGoodAt

@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops/loss"
+	"github.com/dbbot/dbbot/ops/migrate/history"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/ask"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // countTimeout leaves time to pass the dead rows of a large DELETE.
@@ -58,4 +60,29 @@ func (t Tools) countRows(ctx context.Context, database string, limits loss.RowsB
 	}
 
 	return counts.Value, nil
+}
+
+// findCompleteState returns nil unless the value of a history query has all histories of the watched tools.
+func findCompleteState(value any) *toolhistory.State {
+	state, isWatched := value.(toolhistory.State)
+	if !isWatched || state.ExplainGap() != "" {
+		return nil
+	}
+	return &state
+}
+
+// readWatchedHistories returns nil if it cannot read all of them.
+func (t Tools) readWatchedHistories(ctx context.Context, database string) *toolhistory.State {
+	var source history.AllTools
+	var answer postgres.Reading[json.RawMessage]
+	header := t.Server.RunQueries(ctx, database, postgres.HistoryQueryInto(source, &answer))
+	if cmp.Or(header.Down, answer.Fault) != nil {
+		return nil
+	}
+
+	value, err := source.DecodeForStatus(answer.Value, nil)
+	if err != nil {
+		return nil
+	}
+	return findCompleteState(value)
 }

@@ -14,7 +14,12 @@ func BackupTools(contents service.StoreContents) restores.Tools {
 		Targets: ShopTargets, Databases: DatabasesWithBackups("orders"),
 		BackupReader: FakeBackupStore{Contents: contents},
 	}
-	return restores.Tools{Finder: finder, Restores: &fakeRestores{}, Losses: fakeLosses("")}
+	return restores.Tools{
+		Finder:    finder,
+		Restores:  &fakeRestores{},
+		Losses:    fakeLosses(""),
+		Histories: &FakeHistories{},
+	}
 }
 
 // withBackupCommands also has the commands for backups, whose list offers restores.

@@ -21,6 +21,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // RestoreIntoCommand restores a backup into a new database.
@@ -112,6 +113,7 @@ func (t Tools) planRestore(ctx context.Context, wanted wantedRestore) (command.P
 	}
 
 	view := restorePlanView(stored, b, preview, exactPoint)
+	undone := t.addUndoneByBackup(ctx, &view, wanted.target.Database, b, preview)
 	warnIfAfterLoss(stored, &view, b)
 	return command.PlannedChange[RestorePlan]{
 		Plan: RestorePlan{
@@ -121,6 +123,7 @@ func (t Tools) planRestore(ctx context.Context, wanted wantedRestore) (command.P
 			ReplacesSchemaInPlace: preview.ReplacedDatabase != nil && preview.ReplacedDatabase.IsInPlace,
 			Tables:                wanted.tables,
 			RemovedUsers:          preview.CountRemovedUsers(),
+			UndoneMigrations:      undone,
 		},
 		View:             view,
 		DatabaseIdentity: approval.IdentifyDatabase(preview.SystemID, preview.NeonTimeline, preview.Name),
@@ -305,9 +308,11 @@ func restoredView(alias string, result restore.Report) answer.View {
 func (t Tools) runRestore(ctx context.Context, request approval.Request, plan RestorePlan, progress ops.Progress) (answer.View, error) {
 	destination := service.Destination{Name: plan.DatabaseName}
 	var otherBackups backups.OtherBackups
+	var replaced *toolhistory.State
 	if plan.ReplacesLive { // the service finds the live database by its alias
 		destination = service.Destination{ReplacesLive: true, MaxRemovedUsers: plan.RemovedUsers}
 		otherBackups = backups.FindOtherBackups(ctx, t.BackupReader, plan.Alias, plan.ID)
+		replaced = t.rememberHistories(ctx, plan.Alias, request)
 	}
 	result, err := t.Restores.Restore(ctx, plan.Alias, plan.ID, destination, service.OriginOf(request), command.WithRemainingTime(progress))
 	if errors.Is(err, restore.ErrCommitUnconfirmed) {
@@ -324,6 +329,7 @@ func (t Tools) runRestore(ctx context.Context, request approval.Request, plan Re
 	}
 
 	view := restoredView(plan.Alias, result)
+	t.addUndoneByRestore(ctx, &view, plan, replaced)
 	otherBackups.AddToResult(ctx, &view)
 	return addUndoRestoreSection(view, plan.Alias, result), nil
 }
@@ -347,6 +353,7 @@ func (t Tools) cleanUpAndInspectOrphanedRestore(ctx context.Context, request app
 			}}
 			view = restoredView(plan.Alias, result)
 		}
+		t.addUndoneByRestore(ctx, &view, plan, t.findHistoriesBefore(ctx, plan.Alias, request))
 		view = addUndoRestoreSection(view, plan.Alias, result)
 	}
 	return outcome, view.WithNotes(backups.LeftoverNotes(run.Repairs)...), nil

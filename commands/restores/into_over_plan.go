@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // RestorePlan is what people approve: which backup is restored, on which server, under which name.
@@ -31,13 +32,18 @@ type RestorePlan struct {
 	Tables                []string `json:"tables,omitempty"`   // of a copy, as typed
 
 	RemovedUsers int64 `json:"removed_users,omitempty"` // at most; see restore.DataLoss
+
+	UndoneMigrations []toolhistory.Change `json:"undone_migrations,omitempty"` // of which the card has warned
 }
 
 // approvalCovers reports whether the new plan is the same. It ignores RestoreProgram, which only old plans have.
-// The new plan may remove fewer accounts.
+// The new plan may remove fewer accounts, and undo no migration.
 func (r RestorePlan) approvalCovers(newPlan RestorePlan) bool {
 	r.RestoreProgram = ""
 	r.RemovedUsers = min(r.RemovedUsers, newPlan.RemovedUsers)
+	if len(newPlan.UndoneMigrations) == 0 {
+		r.UndoneMigrations = newPlan.UndoneMigrations
+	}
 	return reflect.DeepEqual(r, newPlan)
 }
 
@@ -59,7 +65,12 @@ func describeRestoreDifference(was, is RestorePlan) string {
 			answer.FormatGroupedCount(is.RemovedUsers, "new account"), was.RemovedUsers)
 	}
 
-	return cmp.Or(backups.DescribeOtherBackup(was.ID, is.ID), roles, schema, users)
+	migrations := ""
+	if len(is.UndoneMigrations) > 0 && !reflect.DeepEqual(was.UndoneMigrations, is.UndoneMigrations) {
+		migrations = "The restore would now undo other migrations than the approved plan says."
+	}
+
+	return cmp.Or(backups.DescribeOtherBackup(was.ID, is.ID), roles, schema, users, migrations)
 }
 
 // notRestoredView says that a restore that failed or was cancelled changed nothing. leftovers describe what could not be removed.

@@ -54,6 +54,7 @@ func (t Tools) planRewindLive(ctx context.Context, wanted wantedPoint) (command.
 		}
 	}
 	view := rewindPlanView(wanted.Target, past, point)
+	t.addUndoneByPoint(ctx, &view, wanted.Target.Database, point)
 	t.addSchemaDifferences(ctx, &view, wanted.Target.Database, point)
 	return command.PlannedChange[rewindPlan]{
 		Plan: rewindPlan{Alias: wanted.Target.Database, Service: past.Service, Place: past.Scope, Point: point, Databases: past.Databases},
@@ -120,10 +121,6 @@ func rewindPlanView(target ops.Target, past restorepoint.History, point restorep
 			answer.ShortName(target.Database), ops.FormatCount(others, "other")))
 	}
 	view.AddSection(section)
-	view.AddSection(answer.Section{
-		ID: "migrations", Title: "Migrations",
-		Summary: answer.PlainText("those applied since then will be pending again"),
-	})
 	view.Notes = answer.NonEmptyLines(cmp.Or(past.OutageWarning, "Connections fail for a few seconds. Addresses and logins do not change."))
 
 	view.Short = answer.NewShort(ops.Critical, "Replace "+answer.ShortName(target.Database)+" with its earlier data")
@@ -132,7 +129,7 @@ func rewindPlanView(target ops.Target, past restorepoint.History, point restorep
 		view.Short.AddParagraph(ops.Critical, answer.Textf("%v %s restores all of %s: %v.",
 			answer.StrongSpan("Other databases go back too."), past.Service, past.Scope, answer.LiteralNames(past.Databases)))
 	}
-	view.Short.AddParagraph(ops.NoSeverity, answer.PlainText(retention+" Migrations applied since then will be pending again."))
+	view.Short.AddParagraph(ops.NoSeverity, answer.PlainText(retention))
 	view.Short.AddParagraph(ops.NoSeverity, view.Notes...)
 	view.Short.Notes = []answer.Text{answer.Textf("%s · %v", past.Service, backups.DescribePoint(point))}
 	return view
@@ -163,10 +160,14 @@ func (t Tools) backUpIfNeededAndRewindLive(ctx context.Context, request approval
 		failureView.Short = answer.NewShort(ops.Critical, "The restore of "+answer.ShortName(plan.Alias)+" failed")
 		addRetainedData(failureView.Short, retained)
 	}
+	replaced := t.rememberHistories(ctx, plan.Alias, request)
 	if err := provider.RestoreInPlace(ctx, plan.Point, copyName, func(phase string) { progress(phase, 0, 0) }); err != nil {
 		return failureView, err
 	}
-	return plan.rewoundView(retained), nil
+
+	view := plan.rewoundView(retained)
+	t.addUndoneToResult(ctx, &view, plan.Alias, replaced)
+	return view, nil
 }
 
 func (r rewindPlan) rewoundView(retained answer.Section) answer.View {
@@ -209,6 +210,7 @@ func (t Tools) determineOrphanedRewindOutcome(ctx context.Context, request appro
 		return command.ChangeUnclear, answer.View{}, err
 	case exists:
 		view := plan.rewoundView(providerCopySection(plan.Service, plan.Alias, copyName))
+		t.addUndoneToResult(ctx, &view, plan.Alias, t.findHistoriesBefore(ctx, plan.Alias, request))
 		progress := answer.NonEmptyLines(past.NoRestoreReason) // the provider has begun, and needs some more minutes
 		return command.ChangeDone, view.WithNotes(progress...), nil
 	case !past.RetainsPresentState:

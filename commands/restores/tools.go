@@ -21,6 +21,7 @@ type Tools struct {
 	RequiredBackups backups.RequiredBackupTaker
 	Alarms          command.AlarmReader // nil without a state database
 	Losses          LossFinder
+	Histories       command.HistoryReader
 }
 
 // LossFinder compares the live database with a copy, as a restore of rows does.

@@ -86,7 +86,11 @@ func (u undoRestoreOrDeleteRetained) planChange(ctx context.Context, p RetainedD
 	}
 	p.SystemID, p.Database = identity.WithoutTimeline().System, identity.Database
 	p.RetainedName, p.RetainedSince = replaced[i].Name, replaced[i].Since
-	return command.PlannedChange[RetainedDatabasePlan]{Plan: p, View: u.planView(p, replaced[i]), DatabaseIdentity: identity}, nil
+	view := u.planView(p, replaced[i])
+	if u.isUndo {
+		u.tools.addUndoneToPlan(ctx, &view, p.Alias, u.tools.findUndoneByRetained(ctx, p.Alias, replaced[i]))
+	}
+	return command.PlannedChange[RetainedDatabasePlan]{Plan: p, View: view, DatabaseIdentity: identity}, nil
 }
 
 // unknownRetainedError says that a retained database or copy does not exist. location continues the sentence: "among the previous databases",
@@ -149,6 +153,7 @@ func (u undoRestoreOrDeleteRetained) runChange(
 			Lead: answer.Text{answer.LiteralName(plan.RetainedName), {Text: " was deleted."}},
 		}.WithShortTitle(formatDeletedTitle(plan)), nil
 	}
+	replaced := u.tools.rememberHistories(ctx, plan.Alias, request)
 	result, err := u.tools.Restores.UndoRestore(ctx, plan.Alias, plan.RetainedName, service.OriginOf(request), progress)
 	if errors.Is(err, restore.ErrCommitUnconfirmed) {
 		return answer.UnknownOutcomeView("The data may be replaced."), err
@@ -168,6 +173,7 @@ func (u undoRestoreOrDeleteRetained) runChange(
 		view.AddCode("SQL to repair it", formatRepairSQL(result))
 		addRestoreGaps(view.Short, result)
 	}
+	u.tools.addUndoneToResult(ctx, &view, plan.Alias, replaced)
 	return addUndoRestoreSection(view, plan.Alias, result), nil
 }
 
@@ -188,6 +194,9 @@ func (u undoRestoreOrDeleteRetained) cleanUpAndInspectOrphaned(
 		return command.ChangeUnclear, answer.View{}, err
 	}
 	outcome, view, err := u.checkIfStillRetained(ctx, plan)
+	if u.isUndo && outcome == command.ChangeDone {
+		u.tools.addUndoneToResult(ctx, &view, plan.Alias, u.tools.findHistoriesBefore(ctx, plan.Alias, request))
+	}
 	return outcome, view.WithNotes(backups.LeftoverNotes(run.Repairs)...), err
 }
 

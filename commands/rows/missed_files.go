@@ -2,12 +2,15 @@ package rows
 
 import (
 	"context"
+	"slices"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // MigrationReader compares the migration history of a database with its folder.
@@ -15,14 +18,55 @@ type MigrationReader interface {
 	ReadDatabaseMigrations(ctx context.Context, target ops.Target) (migrations.DatabaseMigrations, error)
 }
 
+// laterMigrations are the migrations that have run, or were undone, since the time of a copy.
+type laterMigrations struct {
+	files      []tablerows.LaterFile // of the configured tool
+	others     []toolhistory.Change  // of the tools whose files dbbot does not read
+	unread     []string              // the tools whose histories were not compared
+	hasHistory bool
+	err        error // why some may be missing; it prevents no restore
+}
+
+func (t Tools) readLaterMigrations(ctx context.Context, database string, source copySource) (later laterMigrations) {
+	present, err := t.Statements.ReadHistoryEntries(ctx, database)
+	if err != nil {
+		return laterMigrations{err: err}
+	}
+	earlier, err := t.Statements.ReadHistoryEntriesOfCopy(ctx, database, source.CopyConnection)
+	if err != nil {
+		return laterMigrations{err: err}
+	}
+	if source.lacksHistoryRows(earlier) {
+		return laterMigrations{err: &ops.Error{Message: "The copy has no migration history. Make a new one."}}
+	}
+
+	hasFolder := t.Databases[database].HasMigrations()
+	if hasFolder {
+		later.files, later.err = t.listLaterFiles(ctx, database, source)
+	}
+
+	comparison := present.CompareWith(earlier)
+	later.others = ops.Filter(comparison.Changes, func(c toolhistory.Change) bool { return !c.IsConfigured })
+	later.unread = comparison.Unread
+	later.hasHistory = hasFolder || len(present.Tables)+len(earlier.Tables) > 0
+	return later
+}
+
+// lacksHistoryRows is true for a partial copy that 0.17 or an older version has made.
+func (c copySource) lacksHistoryRows(copied toolhistory.State) bool {
+	if c.partialCopyOf == "" || len(copied.Tables) == 0 || copied.HasEntries() {
+		return false
+	}
+
+	isBackupDeleted := c.backup.ID == ""
+	return isBackupDeleted || slices.ContainsFunc(c.backup.CompareHistories(copied).Changes,
+		toolhistory.Change.HasUndoneMigrations)
+}
+
 // listLaterFiles returns the files that have run since the time of a copy. With an error, some may be missing.
 func (t Tools) listLaterFiles(
 	ctx context.Context, database string, source copySource,
 ) (files []tablerows.LaterFile, _ error) {
-	if !t.Databases[database].HasMigrations() {
-		return nil, nil
-	}
-
 	steps, err := t.listLaterSteps(ctx, database, source)
 	for _, step := range steps {
 		file, name := step.File(), step.Migration.Name
@@ -43,13 +87,6 @@ func (t Tools) listLaterSteps(ctx context.Context, database string, source copyS
 		return nil, err
 	}
 
-	if source.partialCopyOf != "" { // its history table has no rows
-		if source.backup.Migration == nil {
-			return nil, &ops.Error{Message: "The backup does not name its last migration."}
-		}
-		return live.Status.StepsSince(source.backup.Migration.Version, source.backup.Started)
-	}
-
 	earlier, err := t.Statements.ReadHistoryOfCopy(ctx, database, source.CopyConnection)
 	if err != nil {
 		return nil, err
@@ -57,11 +94,15 @@ func (t Tools) listLaterSteps(ctx context.Context, database string, source copyS
 	return live.Status.StepsSinceHistory(earlier)
 }
 
-const unknownMigrationsText = "Migrations since the copy were not checked, because none are configured."
+const unknownMigrationsText = "Migrations since the copy were not checked, because dbbot finds no migration history."
 
 // missedFilesSection names each file that ran without the restored rows. It is nil if dbbot knows that there is none.
 func (r restoreCard) missedFilesSection() *answer.Section {
 	lines := ops.Map(r.MissedFiles, describeMissedFile)
+	lines = append(lines, describeOtherMigrations(r.later.others)...)
+	if len(r.later.others) > 0 {
+		lines = append(lines, answer.PlainText("dbbot does not read these files, so it cannot tell what they change."))
+	}
 	if len(lines) > 0 {
 		advice := answer.PlainText("Correct the rows afterwards, if they need it.")
 		if len(r.plan.Columns) == 0 && r.plan.Assignments == "" {
@@ -71,11 +112,27 @@ func (r restoreCard) missedFilesSection() *answer.Section {
 		lines = append(lines, answer.Textf("dbbot does not repeat that for them. %v", advice))
 	}
 
-	if r.laterFilesErr != nil {
-		reason := ops.ErrorMessage(r.laterFilesErr, "The migration history of the copy is unreadable.")
+	lines = append(lines, answer.NonEmptyTexts(command.DescribeUnreadHistories(r.later.unread))...)
+	if r.later.err != nil {
+		reason := ops.ErrorMessage(r.later.err, "The migration history of the copy is unreadable.")
 		lines = append(lines, answer.Textf("dbbot could not check all migrations since the copy. %s", reason))
 	}
 	return newSentenceSection("missed_migrations", "Missed migrations", ops.Warning, lines)
+}
+
+// describeOtherMigrations has sentences about the tools whose files dbbot does not read.
+func describeOtherMigrations(changes []toolhistory.Change) (lines []answer.Text) {
+	for _, change := range changes {
+		if change.MayHaveNewMigrations() {
+			added := command.DescribeAddedMigrations(change, command.MaxNamedMigrations)
+			lines = append(lines, answer.Textf("The rows have missed %v.", added))
+		}
+		if change.HasUndoneMigrations() {
+			removed := command.DescribeRemovedMigrations(change, command.MaxNamedMigrations)
+			lines = append(lines, answer.Textf("The rows are from before the rollback of %v.", removed))
+		}
+	}
+	return lines
 }
 
 func describeMissedFile(file tablerows.MissedFile) answer.Text {
@@ -95,14 +152,15 @@ func describeMissedFile(file tablerows.MissedFile) answer.Text {
 
 // missedFilesSection keeps the names of the files on the finished card. It is nil if there are none.
 func (r rowChangePlan) missedFilesSection() *answer.Section {
-	if len(r.MissedFiles) == 0 {
-		return nil
+	var lines []answer.Text
+	if len(r.MissedFiles) > 0 {
+		lines = append(lines, answer.Textf("%v did not run on the restored rows.", joinLiteralNames(r.MissedFiles)))
 	}
+	lines = append(lines, describeOtherMigrations(r.OtherMigrations)...)
 
 	severity := ops.Warning
 	if r.Assignments != "" { // somebody has adapted the rows
 		severity = ops.NoSeverity
 	}
-	line := answer.Textf("%v did not run on the restored rows.", joinLiteralNames(r.MissedFiles))
-	return newSentenceSection("missed_migrations", "Missed migrations", severity, []answer.Text{line})
+	return newSentenceSection("missed_migrations", "Missed migrations", severity, lines)
 }

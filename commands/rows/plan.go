@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // rowChangePlan is what people approve. It has either statements, or an earlier request to undo, or a copy with the missing rows.
@@ -51,6 +52,8 @@ type rowChangePlan struct {
 	Assignments  string   `json:"set,omitempty"`
 	MovedColumns []string `json:"inferred,omitempty"` // the new columns that get the values of dropped ones
 	MissedFiles  []string `json:"missed,omitempty"`   // the migrations of which the card has warned
+
+	OtherMigrations []toolhistory.Change `json:"other_migrations,omitempty"` // the same for tools without a folder
 
 	IsUpperLimit bool `json:"at_most,omitempty"` // RowCount includes rows that only the run compares
 }
@@ -95,7 +98,7 @@ func describeRowDifference(was, is rowChangePlan) string {
 		return fmt.Sprintf("This now affects %s. At the approval it was %d.", ops.FormatCount(int(is.RowCount), "row"), was.RowCount)
 	case omitsMoreValues(was, is):
 		return "Undo would now omit more values of dropped columns than the approved plan says."
-	case !slices.Equal(was.MissedFiles, is.MissedFiles):
+	case !slices.Equal(was.MissedFiles, is.MissedFiles), !reflect.DeepEqual(was.OtherMigrations, is.OtherMigrations):
 		return "The rows have now missed other migrations than the approved plan says."
 	case !slices.Equal(was.MovedColumns, is.MovedColumns):
 		return "The rows would now get other values in new columns than the approved plan says."

@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // schemaStatementRunner runs statements on a FakeMigrator, which has no rows to read.
@@ -33,6 +34,16 @@ func (schemaStatementRunner) ReadHistoryOfCopy(
 	context.Context, string, tablerows.CopyConnection,
 ) (migrate.History, error) {
 	return migrate.History{}, ops.ErrUnavailable
+}
+
+func (schemaStatementRunner) ReadHistoryEntries(context.Context, string) (toolhistory.State, error) {
+	return toolhistory.State{}, ops.ErrUnavailable
+}
+
+func (schemaStatementRunner) ReadHistoryEntriesOfCopy(
+	context.Context, string, tablerows.CopyConnection,
+) (toolhistory.State, error) {
+	return toolhistory.State{}, ops.ErrUnavailable
 }
 
 // schemaFixture has a database without a migration tool, on which /db run can change the schema.

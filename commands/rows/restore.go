@@ -54,8 +54,9 @@ func (t Tools) planRowRestore(ctx context.Context, plan rowChangePlan) (planned 
 	}
 	defer source.Close(context.WithoutCancel(ctx))
 
-	var laterFilesErr error // it prevents no restore
-	source.LaterFiles, laterFilesErr = t.listLaterFiles(ctx, plan.Alias, source)
+	later := t.readLaterMigrations(ctx, plan.Alias, source)
+	source.LaterFiles = later.files
+	plan.OtherMigrations = later.others
 
 	var preview tablerows.CopyPreview
 	server, err := t.Statements.RunReadOnly(ctx, plan.Alias, tablerows.StoreResult(&preview, source.PreviewRestore(plan.selection())))
@@ -80,10 +81,7 @@ func (t Tools) planRowRestore(ctx context.Context, plan rowChangePlan) (planned 
 		}
 	}
 
-	card := restoreCard{
-		plan: plan, CopyPreview: preview, partialCopyOf: source.partialCopyOf,
-		hasMigrations: t.Databases[plan.Alias].HasMigrations(), laterFilesErr: laterFilesErr,
-	}
+	card := restoreCard{plan: plan, CopyPreview: preview, partialCopyOf: source.partialCopyOf, later: later}
 	if plan.RowCount == 0 {
 		if source.backup.ID != "" {
 			card.older = backups.ListOlderBackups(ctx, t.BackupReader, plan.Alias, source.backup.ID)
@@ -101,8 +99,7 @@ type restoreCard struct {
 	partialCopyOf backup.ID // empty if the copy has the rows of all tables
 	older         backups.OlderBackups
 
-	hasMigrations bool
-	laterFilesErr error // why MissedFiles may be incomplete
+	later laterMigrations
 }
 
 // countRows returns the tables for which count is not 0.
@@ -164,7 +161,7 @@ func (r restoreCard) view() answer.View {
 		view.Short.AddCode("Only rows where", r.plan.Condition)
 	}
 	view.Short.Notes = append(view.Short.Notes, answer.Textf("From %v. It can be undone for a week.", copyName))
-	if !r.hasMigrations {
+	if !r.later.hasHistory && r.later.err == nil {
 		view.Notes = append(view.Notes, answer.PlainText(unknownMigrationsText))
 		view.Short.Notes = append(view.Short.Notes, answer.PlainText(unknownMigrationsText))
 	}

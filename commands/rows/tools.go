@@ -18,6 +18,7 @@ import (
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/query"
 	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 const maxSQLRunes = 300 // of SQL inside a sentence
@@ -58,6 +59,10 @@ type StatementRunner interface {
 	// ConnectToCopy connects to a copy of the database that /db restore has made. host is empty if the copy is on the same server.
 	ConnectToCopy(ctx context.Context, database, name, host string) (tablerows.CopyConnection, error)
 	ReadHistoryOfCopy(ctx context.Context, database string, copied tablerows.CopyConnection) (migrate.History, error)
+	ReadHistoryEntries(ctx context.Context, database string) (toolhistory.State, error)
+	ReadHistoryEntriesOfCopy(
+		ctx context.Context, database string, copied tablerows.CopyConnection,
+	) (toolhistory.State, error)
 	NewSession(database string) migrator.Session
 	RunSteps(
 		ctx context.Context, database string, request approval.Request, identity approval.DatabaseIdentity, steps []apply.PreparedStep,

@@ -37,6 +37,7 @@ func (t Tools) Subjects() commands.Tools {
 	t.Rehearsals = cmp.Or[migrations.Rehearser](t.Rehearsals, commandtest.FakeRehearser{IsDisabled: true})
 	t.ReleaseRecords = cmp.Or[task.Store](t.ReleaseRecords, &tasktest.MemoryStore{})
 	t.Restores = cmp.Or[restores.Restorer](t.Restores, serverWithRoom{})
+	t.Histories = cmp.Or[command.HistoryReader](t.Histories, &commandtest.FakeHistories{})
 
 	noStore := &commandtest.FakeRequiredBackups{HasNoStore: true}
 	t.RequiredBackups = cmp.Or[backups.RequiredBackupTaker](t.RequiredBackups, noStore)

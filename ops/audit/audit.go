@@ -67,6 +67,7 @@ const (
 	ModelsCompared       = "models compared"   // IdempotencyKey is the last commit whose models lacked nothing; Detail and Digest have the problem
 	ModelsAnnounced      = "models announced"  // dbbot announced that problem or its end
 	BuildsStaged         = "builds staged"     // dbbot turns off Vercel's automatic assignment of domains; Detail names the application
+	TablesDropped        = "tables dropped"    // dbbot announced that a watched migration has dropped large tables
 	DeploymentReleased   = "released"          // dbbot promotes a build whose migrations have run; Detail names it
 	SlowerStatements     = "slower statements" // dbbot announced statements that are slower since a release
 	DriftUnchecked       = "drift unchecked"   // dbbot announced that it cannot begin to compare a schema

@@ -65,7 +65,7 @@ func (b Backup) sumTables(live []LiveTable) map[string]*tableTotal {
 	totals := map[string]*tableTotal{}
 	missingByOID := map[uint32]*tableTotal{} // they may have been renamed
 	for _, t := range b.Contents.Tables {
-		if b.isMigrationHistory(t) || !ownership.IsApplicationObject(t.Schema, "", "") {
+		if b.mayHaveRowsAfterReset(t) || !ownership.IsApplicationObject(t.Schema, "", "") {
 			continue
 		}
 

@@ -39,6 +39,8 @@ type Manifest struct {
 	Contents     Inventory
 	DatabaseProperties
 	Migration *MigrationState // nil where no migration tool is configured
+	// Histories are those of all migration tools in the snapshot. Nil if they were not read, as up to 0.17.
+	Histories *toolhistory.State `json:",omitempty"`
 }
 
 // StoredBytes returns the size of a backup in the store, with the file of the server's roles.

@@ -3,9 +3,9 @@ package backup
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/dbbot/dbbot/ops/catalog/ownership"
-	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // These limits define a table with far fewer rows. The minimum difference prevents warnings about small tables.
@@ -54,7 +54,7 @@ func (b Backup) countRows(newer Backup, omitted map[string]bool) rowCounts {
 	tables := b.tablesAndLargeObjects()
 	schemasWithRows := map[string]bool{}
 	for _, t := range tables {
-		if t.Rows != 0 && !b.isMigrationHistory(t) {
+		if t.Rows != 0 && !b.mayHaveRowsAfterReset(t) {
 			schemasWithRows[t.Schema] = true
 		}
 	}
@@ -76,13 +76,9 @@ func (b Backup) countRows(newer Backup, omitted map[string]bool) rowCounts {
 	return counts
 }
 
-// isMigrationHistory is true for the tables of the tools and of dbbot, which have rows again right after a reset.
-func (b Backup) isMigrationHistory(t Table) bool {
-	var configured toolhistory.TableName
-	if b.Migration != nil {
-		configured = b.Migration.Table
-	}
-	return ownership.MayBeHistoryTable(t.Schema, t.Name, configured)
+// mayHaveRowsAfterReset is true for the records of the tools and of dbbot, and for tables that are named like them.
+func (b Backup) mayHaveRowsAfterReset(t Table) bool {
+	return b.IsRecord(t) || strings.HasSuffix(t.Name, "_migrations")
 }
 
 // tablesAndLargeObjects returns the tables of b. It adds pg_largeobject, whose rows are the large objects.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // statisticsDelay covers the ten seconds for which an idle session may hold back its statistics.
@@ -21,13 +22,22 @@ const statisticsDelay = 15 * time.Second
 type Contents struct {
 	Tables []Table `json:"tables,omitempty"`
 
-	Position        migrate.Position `json:"position,omitzero"`
-	HistoryGoodAt   time.Time        `json:"history_good_at,omitzero"`    // zero if it had no history
-	WasHistoryEmpty bool             `json:"was_history_empty,omitempty"` // at the last check
+	Position        migrate.Position  `json:"position,omitzero"`
+	Watched         toolhistory.State `json:"watched,omitzero"`            // replaces Position without a configured tool
+	HistoryGoodAt   time.Time         `json:"history_good_at,omitzero"`    // zero if it had no history
+	WasHistoryEmpty bool              `json:"was_history_empty,omitempty"` // at the last check
 
 	// The oldest open loss has its own field, because older versions read only that one. Use ListWipes.
 	Wipe       *Wipe  `json:"wipe,omitempty"` // nil unless data is missing now
 	LaterWipes []Wipe `json:"later_wipes,omitempty"`
+
+	Dropped Dropped `json:"-"` // what this check has found
+}
+
+// Dropped has the large tables that a migration of a watched tool has dropped.
+type Dropped struct {
+	Tool   string
+	Tables []Table
 }
 
 // Wipe is a confirmed loss of data.
@@ -36,12 +46,16 @@ type Wipe struct {
 	LastGoodAt     time.Time `json:"last_good_at"`
 	HasLostHistory bool      `json:"has_lost_history,omitempty"`
 	Tables         []Table   `json:"tables,omitempty"` // the largest first
+
+	// UnorderedTool has migrated at the same time, and its history does not say whether it went backwards.
+	UnorderedTool string `json:"unordered_tool,omitempty"`
 }
 
 // Reading is what one check has found.
 type Reading struct {
 	At        time.Time
-	History   *migrate.History // nil if it was not read
+	History   *migrate.History   // of the configured tool; nil if it was not read
+	Watched   *toolhistory.State // replaces History without a configured tool; nil unless all histories were read
 	Estimates []Estimate
 	Counts    RowsByOID // see Contents.PlanCounts
 	Approved  Approved  // since Contents.FindSuspicion
@@ -54,21 +68,6 @@ type Approved struct {
 
 func (a Approved) Add(b Approved) Approved {
 	return Approved{Rows: a.Rows || b.Rows, History: a.History || b.History, Privileges: a.Privileges || b.Privileges}
-}
-
-func (r Reading) hasHistory() bool {
-	if r.History == nil {
-		return false
-	}
-
-	return len(r.History.Rows) > 0 || r.History.Position() != migrate.Position{}
-}
-
-// missesHistory is false if an open loss includes the history already.
-func (c Contents) missesHistory(now Reading) bool {
-	isSettled := now.History != nil && now.History.Running == nil
-	hadHistory := !c.HistoryGoodAt.IsZero()
-	return hadHistory && isSettled && !now.hasHistory() && !c.hasWipeOfHistory()
 }
 
 // FindSuspicion returns the last good time if something seems to be newly missing.
@@ -109,6 +108,7 @@ func (c Contents) Compare(now Reading) Contents {
 	c = c.forgetExplained(now)
 	if wipe := c.findWipe(now); wipe != nil {
 		wipe.FoundAt = now.At
+		wipe.UnorderedTool = c.findUnorderedTool(now)
 		c = c.withWipes(append(c.ListWipes(), *wipe))
 		c.Tables = c.listWatchedTables()
 	}
@@ -116,8 +116,7 @@ func (c Contents) Compare(now Reading) Contents {
 	c.Tables = c.omitStillEmptyTables(now.updateTables(c.Tables))
 	c.WasHistoryEmpty = c.missesHistory(now)
 	if now.hasHistory() {
-		c.Position = now.History.Position()
-		c.HistoryGoodAt = now.At
+		c = c.rememberHistory(now)
 	}
 
 	return c
@@ -130,27 +129,21 @@ func (c Contents) forgetExplained(now Reading) Contents {
 		c.Position = migrate.Position{}
 	}
 
-	hasMigrated := c.hasMigrated(now)
-	c.Tables = slices.DeleteFunc(slices.Clone(c.Tables), func(table Table) bool {
-		if _, exists := now.findEstimate(table); !exists && hasMigrated {
-			return true
-		}
-
-		return now.Approved.Rows && now.seemsEmptied(table)
-	})
-
-	return c
-}
-
-// hasMigrated is false for a history that was begun again, and has not reached its earlier length.
-func (c Contents) hasMigrated(now Reading) bool {
-	if !now.hasHistory() {
-		return false
+	c.Dropped = Dropped{}
+	tool, hasMigrated := c.findMigrationForwards(now)
+	wasDropped := func(table Table) bool {
+		_, exists := now.findEstimate(table)
+		wasThereBefore := now.Watched == nil || !table.GoodAt.Before(c.HistoryGoodAt)
+		return !exists && hasMigrated && wasThereBefore
+	}
+	if now.Watched != nil && !now.Approved.Rows {
+		c.Dropped = Dropped{Tool: tool, Tables: ops.Filter(c.Tables, wasDropped)}
 	}
 
-	position := now.History.Position()
-	hasChanged := position != c.Position || now.History.Running != nil
-	return hasChanged && position.Count >= c.Position.Count
+	c.Tables = slices.DeleteFunc(slices.Clone(c.Tables), func(table Table) bool {
+		return wasDropped(table) || (now.Approved.Rows && now.seemsEmptied(table))
+	})
+	return c
 }
 
 func (c Contents) findWipe(now Reading) *Wipe {
@@ -160,7 +153,7 @@ func (c Contents) findWipe(now Reading) *Wipe {
 	hasLostHistory := false
 	if c.missesHistory(now) {
 		// golang-migrate truncates its table for each version, so one reading without rows proves nothing.
-		hasLostHistory = now.History.TableMissing || c.WasHistoryEmpty || hasLostRows
+		hasLostHistory = now.lacksHistoryTable() || c.WasHistoryEmpty || hasLostRows
 	}
 
 	if !hasLostRows && !hasLostHistory {

@@ -1,44 +1,74 @@
 package migrate
 
 import (
+	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
-// StepsSince returns the steps that lead from an earlier state of the database, such as a backup, to the current one. version is the last
-// version or name that the tool's table had then; empty before the first migration.
-func (s Status) StepsSince(version string, earlier time.Time) (steps []Step, err error) {
-	if definition := s.Tool.Definition(); definition.countsInOrderOfRuns {
-		s.Applied = ops.Filter(definition.appliedNewestFirst(s), func(m Migration) bool { return m.Up != nil })
-		slices.Reverse(s.Applied)
+// ListAddedMigrations returns the files of the migrations that the configured history has gained. If only their number
+// is known, it returns none.
+func (s MigrationSet) ListAddedMigrations(change toolhistory.Change) []Migration {
+	if !change.IsConfigured || !change.MayHaveNewMigrations() {
+		return nil
+	}
+	if change.HasVersions {
+		return s.listBetweenVersions(change.Removed.Names, change.Added.Names)
 	}
 
-	last := slices.IndexFunc(s.Applied, func(m Migration) bool { return s.RecordedVersion(m) == version })
-	if last < 0 && version != "" && version != s.CurrentVersion {
-		return nil, &ops.Error{
-			Message: ops.PrintableName(version) + " was undone or has left the folder since the backup.", Hint: "Take a new backup: /db backup now.",
-		}
+	isAdded := map[string]bool{}
+	for _, entry := range change.Added.Names {
+		isAdded[entry] = true
 	}
-	finishedAt := map[string]time.Time{} // only Prisma stores times
-	for _, row := range s.history.Rows {
-		if row.isApplied() {
-			finishedAt[row.Name] = *row.Finished
-		}
-	}
-	for i, m := range s.Applied {
-		at := finishedAt[m.Name]
-		if at.After(earlier) || at.IsZero() && i > last {
-			steps = append(steps, Step{Migration: m})
-		}
-	}
-	return steps, nil
+	return ops.Filter(s.Migrations, func(m Migration) bool { return isAdded[s.Tool.Definition().RecordedVersion(m)] })
 }
 
-// StepsSinceHistory is StepsSince for an earlier state whose whole history is known, such as a copy. So it also finds
-// the files that ran out of order, and those that were undone. If some files are gone, it returns the others and an
-// *ops.Error.
+// listBetweenVersions returns nothing if the folder lacks the later version, because it may then lack others too.
+func (s MigrationSet) listBetweenVersions(from, to []string) []Migration {
+	first, hadVersion := leadingNumber(strings.Join(from, " "))
+	last, _ := leadingNumber(strings.Join(to, " "))
+	if !slices.ContainsFunc(s.Migrations, func(m Migration) bool { return m.Version == last }) {
+		return nil
+	}
+
+	return ops.Filter(s.Migrations, func(m Migration) bool {
+		return (m.Version > first || !hadVersion) && m.Version <= last
+	})
+}
+
+// NameAddedMigrations replaces the added entries of a change by the names of their files, as far as it finds them.
+func (s MigrationSet) NameAddedMigrations(change toolhistory.Change) toolhistory.Change {
+	files := s.ListAddedMigrations(change)
+	if len(files) == 0 {
+		return change
+	}
+
+	withoutFile := map[string]bool{}
+	for _, entry := range change.Added.Names {
+		withoutFile[entry] = true
+	}
+	var names []string
+	for _, m := range files {
+		delete(withoutFile, s.Tool.Definition().RecordedVersion(m))
+		names = append(names, m.Name)
+	}
+	names = append(names, slices.Sorted(maps.Keys(withoutFile))...)
+
+	change.Added = toolhistory.Entries{Count: len(names), Names: names}
+	if change.HasVersions {
+		change.HasVersions = false
+		change.Removed = toolhistory.Entries{}
+	}
+	return change
+}
+
+// StepsSinceHistory returns the steps that lead from an earlier history of the database, such as that of a copy, to
+// the current one. It also finds the files that ran out of order, and those that were undone. If some files are gone,
+// it returns the others and an *ops.Error.
 func (s Status) StepsSinceHistory(earlier History) (steps []Step, _ error) {
 	then := s.set.CompareWith(earlier)
 	if then.UnknownReason != nil {
@@ -68,4 +98,23 @@ func withoutMigrations(all, unwanted []Migration) []Migration {
 		isUnwanted[m.Name] = true
 	}
 	return ops.Filter(all, func(m Migration) bool { return !isUnwanted[m.Name] })
+}
+
+// ListAppliedAfter returns the names of the migrations that are known to have run after a time: all of them if the
+// tool stores times, and otherwise those that dbbot has run.
+func (h History) ListAppliedAfter(earlier time.Time) (names []string) {
+	for _, step := range h.RecordedSteps {
+		names = slices.DeleteFunc(names, func(name string) bool { return name == step.Name })
+		if !step.Down && step.At.Add(step.Took).After(earlier) {
+			names = append(names, step.Name)
+		}
+	}
+	for _, row := range h.Rows {
+		if row.isApplied() && row.Finished.After(earlier) {
+			names = append(names, row.Name)
+		}
+	}
+
+	slices.Sort(names)
+	return slices.Compact(names)
 }

@@ -2,39 +2,64 @@ package migrate
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
-func TestStepsSinceListsMigrationsAppliedAfterBackup(t *testing.T) {
+func TestAddedEntriesGetTheNamesOfTheirFiles(t *testing.T) {
 	t.Parallel()
-	backup := time.Date(2026, 12, 1, 3, 0, 0, 0, time.UTC)
 	migrations := []Migration{{Name: "8_a", Version: 8}, {Name: "9_b", Version: 9}, {Name: "10_c", Version: 10}}
-	numbered := Status{Tool: GolangMigrate, Applied: migrations}
-	late, early := backup.Add(time.Hour), backup.Add(-time.Hour)
-	named := Status{Tool: Prisma, Applied: migrations, history: History{Rows: []HistoryRow{ // 8_a was merged late
-		{Name: "9_b", Finished: &early}, {Name: "8_a", Finished: &late}, {Name: "10_c", Finished: &late, RolledBack: &late}, {Name: "10_c", Finished: &early},
-	}}}
-	for _, tt := range []struct {
-		status  Status
-		version string
-		want    []string
-	}{
-		{numbered, "", []string{"8_a", "9_b", "10_c"}},
-		{numbered, "9", []string{"10_c"}},
-		{numbered, "10", nil},
-		{named, "10_c", []string{"8_a"}},
-	} {
-		steps, err := tt.status.StepsSince(tt.version, backup)
-		var names []string
-		for _, s := range steps {
-			names = append(names, s.Migration.Name)
-		}
-		if err != nil || !slices.Equal(names, tt.want) {
-			t.Errorf("%s since %q: got %q, %v, want %q", tt.status.Tool, tt.version, names, err, tt.want)
-		}
+	newState := func(tool Tool, entries string) toolhistory.State {
+		table := toolhistory.Table{Tool: string(tool), Entries: strings.Fields(entries), IsConfigured: true}
+		table.Rows = &toolhistory.Rows{Count: len(table.Entries)}
+		return toolhistory.State{Tables: []toolhistory.Table{table}}
 	}
-	if _, err := numbered.StepsSince("11", backup); err == nil {
-		t.Error("got no error, want one for a migration that was undone since the backup")
+
+	for name, tt := range map[string]struct {
+		tool                 Tool
+		earlier, later, want string
+	}{
+		"first versions":          {GolangMigrate, "", "10", "8_a 9_b 10_c"},
+		"last version":            {GolangMigrate, "9", "10", "10_c"},
+		"version without a file":  {GolangMigrate, "8", "11", "11"},
+		"merged late":             {Prisma, "9_b 10_c", "9_b 10_c 8_a", "8_a"},
+		"older number":            {Dbmate, "9 10", "8 9 10", "8_a"},
+		"one file has been moved": {Goose, "8", "8 9 12", "9_b 12"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			change := newState(tt.tool, tt.later).CompareWith(newState(tt.tool, tt.earlier)).Changes[0]
+			named := MigrationSet{Tool: tt.tool, Migrations: migrations}.NameAddedMigrations(change)
+			if got := strings.Join(named.Added.Names, " "); got != tt.want {
+				t.Errorf("got %q, want %q", got, tt.want)
+			}
+		})
+	}
+}
+
+func TestMigrationsAfterATimeComeFromBothRecords(t *testing.T) {
+	t.Parallel()
+	point := time.Date(2026, 12, 1, 3, 0, 0, 0, time.UTC)
+	late := point.Add(time.Hour)
+	early := point.Add(-time.Hour)
+	history := History{
+		Rows: []HistoryRow{
+			{Name: "before", Finished: &early},
+			{Name: "by_the_tool", Finished: &late},
+			{Name: "rolled_back", Finished: &late, RolledBack: &late},
+		},
+		RecordedSteps: []RecordedStep{
+			{Name: "before", At: early},
+			{Name: "by_dbbot", At: late},
+			{Name: "undone", At: late},
+			{Name: "undone", At: late, Down: true},
+		},
+	}
+
+	want := []string{"by_dbbot", "by_the_tool"}
+	if got := history.ListAppliedAfter(point); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

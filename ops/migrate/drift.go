@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // Drift is how the application's objects differ from the schema that dbbot has recorded.
@@ -53,4 +54,13 @@ type Position struct {
 func (h History) Position() Position {
 	rows := ops.Filter(h.Rows, func(row HistoryRow) bool { return row.RolledBack == nil })
 	return Position{Version: MigrationSet{Tool: h.Tool}.CompareWith(h).CurrentVersion, Count: len(rows) + len(h.Prisma8.Ledger)}
+}
+
+// ToState returns the position as a history whose entries are only counted.
+func (p Position) ToState(tool Tool) toolhistory.State {
+	table := toolhistory.Table{Tool: string(tool), Rows: &toolhistory.Rows{Count: p.Count, Sum: p.Version}}
+	if tool.Definition().StoresOnlyVersion && p.Count > 0 {
+		table.Entries = []string{p.Version}
+	}
+	return toolhistory.State{Tables: []toolhistory.Table{table}}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // RecordedVersion returns the time at which a migration was generated, to the second. Drizzle 1.0 renames older migrations, and keeps only
@@ -162,9 +163,6 @@ func (drizzle) appliedChecksumsForRenames(v *Status) map[string]string {
 	return sums
 }
 
-// DrizzleVersionSQL is the RecordedVersion of the row t.
-const DrizzleVersionSQL = "to_char(to_timestamp(t.created_at / 1000) AT TIME ZONE 'UTC', 'YYYYMMDDHH24MISS')"
-
 // CreateTableSQL creates the table of the versions before 1.0. Drizzle 1.0 adds its columns to such a table.
 func (drizzle) CreateTableSQL(schema, table string) string {
 	return "CREATE SCHEMA IF NOT EXISTS " + schema + ";\n" +
@@ -176,7 +174,7 @@ func (drizzle) StartCheck(s HistoryStep) HistoryStatement {
 	if s.Down {
 		version, rows = s.From, OneRow
 	}
-	sql := "SELECT FROM " + s.Table + " t WHERE " + DrizzleVersionSQL + " = $1 AND t.hash = $2"
+	sql := "SELECT FROM " + s.Table + " t WHERE " + toolhistory.DrizzleVersionSQL + " = $1 AND t.hash = $2"
 	return HistoryStatement{SQL: sql, Args: []any{version, s.Migration.Up.Sum}, Rows: rows}
 }
 
@@ -210,14 +208,14 @@ func (drizzle) insertRow(table string, m Migration) []HistoryStatement {
 }
 
 func (d drizzle) MarkRolledBack(table string, m Migration) []HistoryStatement {
-	return buildChange("DELETE FROM "+table+" t WHERE "+DrizzleVersionSQL+" = $1", d.RecordedVersion(m))
+	return buildChange("DELETE FROM "+table+" t WHERE "+toolhistory.DrizzleVersionSQL+" = $1", d.RecordedVersion(m))
 }
 
 // DescribeTable reads a row for each applied migration. Only Drizzle 1.0 creates the column name.
 func (drizzle) DescribeTable(ReadOptions) TableFormat {
 	return TableFormat{
 		Columns: []string{"id", "hash", "created_at"}, OptionalColumns: []string{"name"},
-		RowsSQL: `(SELECT json_agg(json_build_object('Version', ` + DrizzleVersionSQL + `,
+		RowsSQL: `(SELECT json_agg(json_build_object('Version', ` + toolhistory.DrizzleVersionSQL + `,
 			'Checksum', t.hash, 'Name', t.name, 'LacksName', t.name IS NULL
 				AND EXISTS (SELECT FROM pg_attribute a WHERE a.attrelid = t.tableoid AND a.attname = 'name'))
 			ORDER BY t.created_at, t.id)

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // This file has the two layouts of Prisma 8's history that dbbot writes: those of 8.0.1 and of the release candidate
@@ -21,7 +21,7 @@ type Prisma8Layout struct {
 }
 
 const (
-	candidateSchema = ownership.Prisma8CandidateSchema
+	candidateSchema = toolhistory.Prisma8CandidateSchema
 	// Prisma migrates its own tables in prisma8OwnSpace. They have the layout of 8.0.1 while it is at prisma8OwnContract.
 	prisma8OwnSpace    = "_prisma"
 	prisma8OwnContract = "a09d73074364119375be59dce815cc2d47ce9c1789ea2fd977d20c6f51735307"

@@ -7,8 +7,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // ColumnSet identifies columns by their numbers, so that a renamed column is the same one.
@@ -48,7 +48,7 @@ func (s *Service) GrantNewColumns(ctx context.Context, database string, old Colu
 				}
 				return !c.IsReadable
 			}
-			isHistory := ownership.IsHistoryTable(table.Schema, table.Name, d.History)
+			isHistory := toolhistory.IsHistory(table.Schema, table.Name, d.History)
 			if slices.ContainsFunc(table.Columns, isNew) && !isHistory {
 				table.Columns = slices.DeleteFunc(table.Columns, staysClosed)
 				grants.addTable(table)

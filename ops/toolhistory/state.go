@@ -11,7 +11,10 @@ import (
 // MaxTables limits a reading, because a database with a schema for each customer may have thousands of histories.
 const MaxTables = 50
 
-// State has all history tables of a database. A team that has changed tools often keeps the former table.
+// MaxEntries limits the names in a State, because each backup stores them. Further histories are only counted.
+const MaxEntries = 10_000
+
+// State has all history tables of a database at one time. A team that has changed tools often keeps the former table.
 type State struct {
 	Tables []Table
 }
@@ -22,6 +25,11 @@ type Table struct {
 	Name string // with its schema
 	OID  int64
 	Rows *Rows // nil if the role may not read them
+	// Entries name the applied migrations. They are nil if they are unknown. A brief reading has them only for the
+	// tools that store nothing but their version.
+	Entries []string `json:",omitzero"`
+	// IsConfigured means that dbbot runs the migrations of this history, and so has their files.
+	IsConfigured bool `json:",omitempty"`
 
 	HasLockTable bool `json:",omitempty"` // the tool marks in a table that it is running
 	IsLocked     bool `json:",omitempty"` // that mark is set
@@ -33,6 +41,28 @@ type Rows struct {
 }
 
 func (t Table) IsUnread() bool { return t.Rows == nil }
+
+// StoresOnlyVersion reports whether the table has no row for each migration.
+func (t Table) StoresOnlyVersion() bool {
+	return slices.ContainsFunc(Tools, func(tool Tool) bool { return tool.Name == t.Tool && tool.StoresOnlyVersion })
+}
+
+// OmitExcessNames keeps the names of as many histories as MaxEntries allows.
+func (s State) OmitExcessNames() {
+	count := 0
+	for i, table := range s.Tables {
+		if count+len(table.Entries) > MaxEntries {
+			s.Tables[i].Entries = nil
+		} else {
+			count += len(table.Entries)
+		}
+	}
+}
+
+// HasEntries reports whether a history that was read has any row.
+func (s State) HasEntries() bool {
+	return slices.ContainsFunc(s.Tables, func(t Table) bool { return !t.IsUnread() && t.Rows.Count > 0 })
+}
 
 // ListTools has each name once.
 func (s State) ListTools() []string {
@@ -66,6 +96,7 @@ func (s State) ComputeSum() string {
 	return fmt.Sprintf("%x", sha256.Sum256(all))
 }
 
+// FindTable takes a name with its schema, quoted where SQL needs that.
 func (s State) FindTable(name string) (Table, bool) {
 	return ops.Find(s.Tables, func(t Table) bool { return t.Name == name })
 }

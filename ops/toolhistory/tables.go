@@ -35,10 +35,14 @@ const (
 	PrismaTableName = "_prisma_migrations"
 	SupabaseSchema  = "supabase_migrations"
 
+	// OlderRecordTable is the record of older versions of dbbot, beside the tool's history.
+	OlderRecordTable = "dbbot_migrations"
+
 	defaultSchema = "public"
 )
 
-// HistoriesSQL selects the relations in which migration tools record their migrations, except those of Prisma 8.
+// HistoriesSQL selects the histories of the tools that dbbot can run, except those of Prisma 8. Stored checksums of
+// schemas omit them, so the result must not grow. RecordsSQL has the tables of all tools.
 func HistoriesSQL(configured TableName) string {
 	return HistoriesByExpressionsSQL(ops.QuoteLiteral(configured.Schema), ops.QuoteLiteral(configured.Name))
 }
@@ -72,11 +76,11 @@ func IsHistorySQL(schemaSQL, nameSQL string) string {
       END`
 }
 
-// IsHistory reports whether a tool that dbbot can run records migrations in the table. No server is asked, so a
-// configured table without a schema is expected in the default schema.
+// IsHistory reports whether an older dbbot, or a tool that dbbot can run, records migrations in the table. No server
+// is asked, so a configured table without a schema is expected in the default schema.
 func IsHistory(schema, name string, configured TableName) bool {
 	isConfigured := name == configured.Name && schema == cmp.Or(configured.Schema, defaultSchema)
-	return isConfigured || slices.Contains(defaultHistoryNames, name)
+	return isConfigured || name == OlderRecordTable || slices.Contains(defaultHistoryNames, name)
 }
 
 // HistoryStatementPattern returns a regular expression with which PostgreSQL finds statements on history tables.

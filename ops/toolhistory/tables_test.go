@@ -58,3 +58,22 @@ func TestTablesOfGooseAndDbmateAreHistories(t *testing.T) {
 		}
 	}
 }
+
+func TestConfiguredNameIsAHistoryOnlyInItsSchema(t *testing.T) {
+	for _, tt := range []struct {
+		schema, name string
+		configured   TableName
+		want         bool
+	}{
+		{"app", "schema_migrations", TableName{}, true},
+		{"public", "versions", TableName{}, false},
+		{"public", "versions", TableName{Name: "versions"}, true},
+		{"wiki", "versions", TableName{Name: "versions"}, false},
+		{"meta", "versions", TableName{Schema: "meta", Name: "versions"}, true},
+		{"public", "versions", TableName{Schema: "meta", Name: "versions"}, false},
+	} {
+		if got := IsHistory(tt.schema, tt.name, tt.configured); got != tt.want {
+			t.Errorf("IsHistory(%+v) = %t", tt, got)
+		}
+	}
+}

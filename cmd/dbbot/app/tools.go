@@ -51,6 +51,7 @@ func (a *App) newServices(cfg config.Config) commands.Services {
 		Rehearsals: migrator,
 		Statements: migrator.ForStatements(),
 		Losses:     migrator.ForStatements(),
+		Histories:  migrator,
 
 		BackupReader:    a.Backups,
 		BackupTaker:     a.Backups,

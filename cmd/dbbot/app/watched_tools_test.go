@@ -169,7 +169,7 @@ func TestWatchedMigrationIsTheLikelyCauseOfALoss(t *testing.T) {
 		"INSERT INTO goods SELECT generate_series(1, 20000)", "CREATE TABLE stock AS TABLE goods", "ANALYZE")})
 	w.start()
 
-	w.exec("DROP TABLE goods, stock; INSERT INTO django_migrations VALUES ('shop', '0002')")
+	w.exec("TRUNCATE goods, stock; INSERT INTO django_migrations VALUES ('shop', '0002')")
 	w.checkUntilAlarmIs(true)
 	w.expectAnswer("status shop", "Likely cause: a migration by Django, seen ")
 }

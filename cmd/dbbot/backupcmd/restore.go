@@ -133,6 +133,11 @@ func (r RestoreCommand) restoreBackup(ctx context.Context, p *terminal.Process, 
 		}
 		return terminal.AdaptError(ctx, err)
 	}
+
+	_, undone := restores.DescribeUndoneMigrations(preview)
+	for _, sentence := range undone {
+		fmt.Fprintln(p.Stderr, sentence)
+	}
 	return r.printReport(p, b, report)
 }
 
@@ -215,6 +220,10 @@ func printDataLoss(printLine func(format string, args ...any), preview restore.P
 	}
 	if loss.RemovedUsers > 0 {
 		printLine("WARNING: %s", restores.DescribeRemovedUsers(*loss))
+	}
+	undone, _ := restores.DescribeUndoneMigrations(preview)
+	for _, sentence := range undone {
+		printLine("%s", sentence)
 	}
 
 	since := loss.Since.UTC().Format(time.DateTime)

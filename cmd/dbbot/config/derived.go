@@ -22,7 +22,7 @@ func (c Config) PostgresDatabases() (databases []postgres.Database) {
 		database := postgres.Database{
 			Target: d.Target(), URL: d.URL, MigrateURL: d.MigrateURL, Thresholds: d.Thresholds, SuspendsWhenIdle: d.SuspendsWhenIdle(),
 			AnswerTimeout: c.ServerTimeout(), QueryURL: d.QueryURL, BackupURLs: []ops.Secret{d.BackupURL, d.RestoreURL},
-			WatchedHistory: history.WatchedSource{},
+			WatchedHistory: history.AllTools{},
 		}
 		if d.Migrations != nil {
 			dsn := cmp.Or(d.MigrateURL, d.URL)

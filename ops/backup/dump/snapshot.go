@@ -14,7 +14,6 @@ import (
 
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/history"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
@@ -54,9 +53,8 @@ func (b *backupRun) exportSnapshot(ctx context.Context) (*snapshot, error) {
 		s.tables, err = readTableVersions(ctx, conn)
 	}
 	if err == nil { // a backup without the state of the migrations is still a backup
-		_, err = inventory.TryReading(ctx, s.tx, func() (err error) {
-			b.manifest.Migration, err = readMigrationState(ctx, s.tx, b.historySource())
-			return err
+		_, err = inventory.TryReading(ctx, s.tx, func() error {
+			return b.readMigrations(ctx, s.tx)
 		})
 	}
 	if err == nil {
@@ -108,6 +106,23 @@ func (s *snapshot) close() {
 	connect.Close(s.conn)
 }
 
+// readMigrations adds the state of the configured tool to the manifest, and the histories of all tools.
+func (b *backupRun) readMigrations(ctx context.Context, tx pgx.Tx) error {
+	source := b.historySource()
+	state, err := readMigrationState(ctx, tx, source)
+	if err != nil {
+		return err
+	}
+	b.manifest.Migration = state
+
+	histories, err := history.AllTools{Tool: source.Tool, Table: source.Table, ReadsNames: true}.Read(ctx, tx)
+	if err != nil {
+		return err
+	}
+	b.manifest.Histories = &histories
+	return nil
+}
+
 // readMigrationState returns the state that the migration commands would show. It returns nil if no tool is configured,
 // or if its table is missing or unreadable.
 func readMigrationState(ctx context.Context, tx pgx.Tx, source history.Source) (*backup.MigrationState, error) {
@@ -132,7 +147,7 @@ func readMigrationState(ctx context.Context, tx pgx.Tx, source history.Source) (
 	state := &backup.MigrationState{
 		Tool: string(source.Tool), Version: status.CurrentVersion, Dirty: len(status.Failed) > 0,
 	}
-	if !ownership.IsHistoryTable(reading.Table.Schema, reading.Table.Name, toolhistory.TableName{}) {
+	if !toolhistory.IsHistory(reading.Table.Schema, reading.Table.Name, toolhistory.TableName{}) {
 		state.Table = reading.Table
 	}
 	return state, nil

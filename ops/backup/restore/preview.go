@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // HasLostRows reports whether the live table has fewer rows than the backup.
@@ -69,6 +70,8 @@ type DataLoss struct {
 	MissingTables []string      // tables that the backup lacks
 	DroppedTables []string      // tables that only the backup has
 	Sessions      []string      // sessions that will be ended: "12 sessions of app"
+
+	Migrations *toolhistory.Comparison // of the live database with the backup; nil if that failed
 
 	// At Supabase, at most one of these is above 0.
 	NewUsers     int64 // how many more accounts there are than in the backup; they stay

@@ -72,10 +72,7 @@ func (s *Service) copyTablesTo(
 	if err != nil {
 		return c, err
 	}
-	origin := scratchdb.RowOrigin{At: newest.Started}
-	if newest.Migration != nil {
-		origin.MigrationVersion = newest.Migration.Version
-	}
+	origin := scratchdb.RowOrigin{At: newest.Started, CompareHistories: newest.CompareHistories}
 	selection, err := selectTables(origin)
 	if err != nil {
 		return c, err

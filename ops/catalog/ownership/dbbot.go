@@ -1,15 +1,21 @@
 package ownership
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/dbbot/dbbot/ops/toolhistory"
+)
 
 // The objects that dbbot keeps in databases.
 const (
-	StateSchema      = "dbbot"            // requests, the audit log and the queue
-	RecordSchema     = "dbbot_migrations" // what dbbot has run in this database
-	LogSchema        = "dbbot_log"        // gives access to the server's log
-	OlderRecordTable = "dbbot_migrations" // the record of older versions, beside the tool's history
-	UndoTablePrefix  = "kept_"            // of the tables in RecordSchema that keep old rows for a week
+	StateSchema     = "dbbot"            // requests, the audit log and the queue
+	RecordSchema    = "dbbot_migrations" // what dbbot has run in this database
+	LogSchema       = "dbbot_log"        // gives access to the server's log
+	UndoTablePrefix = "kept_"            // of the tables in RecordSchema that keep old rows for a week
 )
+
+// OlderRecordTable is the record of older versions, beside the tool's history.
+const OlderRecordTable = toolhistory.OlderRecordTable
 
 // UndoTablesPattern is the pattern with which pg_dump omits the tables with old rows.
 const UndoTablesPattern = RecordSchema + "." + UndoTablePrefix + "*"

@@ -63,22 +63,3 @@ func TestTablesOfSeveralRolesCountTogetherForTheOwnerOfTheDatabase(t *testing.T)
 		t.Errorf("owner = %q, %v, want shop", got, err)
 	}
 }
-
-func TestConfiguredNameIsAHistoryOnlyInItsSchema(t *testing.T) {
-	for _, tt := range []struct {
-		schema, name string
-		configured   toolhistory.TableName
-		want         bool
-	}{
-		{"app", "schema_migrations", toolhistory.TableName{}, true},
-		{"public", "versions", toolhistory.TableName{}, false},
-		{"public", "versions", toolhistory.TableName{Name: "versions"}, true},
-		{"wiki", "versions", toolhistory.TableName{Name: "versions"}, false},
-		{"meta", "versions", toolhistory.TableName{Schema: "meta", Name: "versions"}, true},
-		{"public", "versions", toolhistory.TableName{Schema: "meta", Name: "versions"}, false},
-	} {
-		if got := IsHistoryTable(tt.schema, tt.name, tt.configured); got != tt.want {
-			t.Errorf("IsHistoryTable(%+v) = %t", tt, got)
-		}
-	}
-}

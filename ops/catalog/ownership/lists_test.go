@@ -14,15 +14,23 @@ import (
 )
 
 var (
-	namesOfHistories = []string{
-		supabaseHistorySchema, Prisma8CandidateSchema, toolhistory.GooseHistory.Name, toolhistory.PrismaHistory.Name,
-		toolhistory.GolangMigrateHistory.Name, toolhistory.DrizzleHistory.Name,
-	}
-	namesOfSchemas = []string{
+	namesOfHistories = listNamesOfHistories()
+	namesOfSchemas   = []string{
 		AuthSchema, StorageSchema, realtimeSchema, ExtensionsSchema, VaultSchema, QueueSchema, CronSchema, RecordSchema,
 		LogSchema, "graphql", "graphql_public", "pgsodium", "supabase_functions", "neon_auth",
 	}
 )
+
+// listNamesOfHistories omits common words, such as "migrations".
+func listNamesOfHistories() []string {
+	names := []string{supabaseHistorySchema, toolhistory.Prisma8CandidateSchema}
+	for _, tool := range toolhistory.Tools {
+		if toolhistory.IsRecordByName("public", tool.Table, toolhistory.TableName{}) {
+			names = append(names, tool.Table)
+		}
+	}
+	return names
+}
 
 // hasOwnList reports whether a line names a history table, or two schemas that are not the application's.
 func hasOwnList(line string) bool {
@@ -73,7 +81,7 @@ func TestNoOtherPackageListsHistoriesOrSchemasOfProviders(t *testing.T) {
 		source, err := fs.ReadFile(root, name)
 		for i, line := range strings.Split(string(source), "\n") {
 			if hasOwnList(line) {
-				t.Errorf("%s:%d has its own list: ask ops/catalog/ownership", name, i+1)
+				t.Errorf("%s:%d has its own list: ask ops/catalog/ownership or ops/toolhistory", name, i+1)
 			}
 		}
 		return err

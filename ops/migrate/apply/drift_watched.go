@@ -36,7 +36,7 @@ func (c *Conn) watchesTools() bool { return c.options.Tool == migrate.NoTool }
 
 // ReadWatchedHistory finds the histories of all known tools. It returns an *ops.Error.
 func (c *Conn) ReadWatchedHistory(ctx context.Context) (toolhistory.State, error) {
-	found, err := history.WatchedSource{}.Read(ctx, c.Reader())
+	found, err := history.AllTools{}.Read(ctx, c.Reader())
 	if err != nil {
 		return found, c.ExplainReadError(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/watched"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/historytest"
 	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
@@ -20,12 +21,11 @@ func TestEachKnownHistoryIsWatchedUnderTheNameOfItsTool(t *testing.T) {
 	url := clustertest.NewDatabase(t)
 	sql := "CREATE TABLE migrations (bird text); CREATE VIEW alembic_version AS SELECT 1 AS version_num;"
 	want := map[string]string{}
-	for i, table := range toolhistory.ToolTables {
+	for i, table := range toolhistory.Tools {
 		schema := cmp.Or(table.OwnSchema, fmt.Sprint("app", i))
-		columns := strings.ReplaceAll(table.Columns, " ", `" text, "`)
-		sql += fmt.Sprintf(`CREATE SCHEMA %s CREATE TABLE %q ("%s" text) CREATE TABLE %s ();`,
-			schema, table.Name, columns, cmp.Or(table.Companion, "other"))
-		want[schema] = table.Tool
+		sql += fmt.Sprintf(`CREATE SCHEMA %s CREATE TABLE %q (%s) CREATE TABLE %s ();`,
+			schema, table.Table, historytest.DefineColumns(table), cmp.Or(table.Companion, "other"))
+		want[schema] = table.Name
 	}
 	clustertest.Exec(t, url, sql)
 
@@ -53,7 +53,7 @@ func TestOnlyChangesOfAWatchedHistoryAreRecorded(t *testing.T) {
 		{"BEGIN; DELETE FROM alembic_version; ROLLBACK", ""},
 		{"UPDATE alembic_version SET version_num = 'b'", "a migration by Alembic"},
 		{"DELETE FROM alembic_version; INSERT INTO alembic_version VALUES ('b')", "a migration by Alembic"},
-		{"DELETE FROM alembic_version", "a rollback in the history of Alembic"},
+		{"DELETE FROM alembic_version", "a migration by Alembic"},
 		{"DROP TABLE alembic_version;" + createSQL, "a reset or restore of the history of Alembic"},
 		{"CREATE TABLE _sqlx_migrations AS SELECT 1 AS version", "a migration by sqlx"},
 	} {

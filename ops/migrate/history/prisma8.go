@@ -4,8 +4,8 @@ import (
 	"encoding/json"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // The configuration does not say which version of Prisma a team uses. So dbbot reads the tables of Prisma 8 together
@@ -49,7 +49,7 @@ func (s Source) prisma8AnswerSQL() string {
 	read := func(s search) string {
 		return readTablesSQL(s.format, "SELECT * FROM prisma8_located WHERE label = "+ops.QuoteLiteral(s.label), "NULL")
 	}
-	return `(WITH prisma8 AS MATERIALIZED (` + ownership.Prisma8TablesSQL + `),
+	return `(WITH prisma8 AS MATERIALIZED (` + toolhistory.Prisma8TablesSQL + `),
 	prisma8_located AS MATERIALIZED (` + findSQL(markers, candidateMarkers, policies, candidatePolicies, ledgers) + `)
 	SELECT json_build_object(
 		'Tables', (SELECT json_object_agg(nspname || '.' || relname, ARRAY(

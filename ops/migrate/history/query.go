@@ -203,13 +203,14 @@ func findSQL(searches ...search) string {
 }
 
 // readSQL returns an expression that evaluates the SQL of a format for a row of findSQL. It is NULL if there is an
-// obstacle. chosenSQL is the value of {chosen}, or the name of {column}.
+// obstacle. chosenSQL is the value of {chosen}, the name of {column}, or the text of {expression}.
 //
 // Only `query_to_xml` runs SQL that a SELECT has composed. Its result is hexadecimal, so that XML needs no escapes.
 // TABLESAMPLE fails if a view has just replaced the table.
 func readSQL(rowsSQL, chosenSQL string) string {
 	rowsSQL = strings.NewReplacer(
 		"%", "%%", "{table}", "%1$s TABLESAMPLE system (100)", "{chosen}", "%2$L", "{column}", "%2$I",
+		"{expression}", "%2$s",
 	).Replace(rowsSQL)
 	query := "SELECT /* dbbot */ encode(convert_to(json_strip_nulls(" + rowsSQL + ")::text, getdatabaseencoding()), 'hex') AS hex"
 

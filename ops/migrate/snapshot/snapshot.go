@@ -37,7 +37,7 @@ var ownershipReplacer = strings.NewReplacer(
 	"{schemas}", ownership.SchemasSQL, "{managed roles}", ownership.ManagedRolesSQL,
 	"{relations}", ownership.RelationsSQL, "{functions}", ownership.FunctionsSQL, "{types}", ownership.TypesSQL,
 	"{provider roles}", ownership.ProviderRolesSQL, "{service functions}", ownership.ServiceFunctionsSQL,
-	"{untracked schemas}", ops.QuoteLiteral(ownership.LogSchema)+", "+ownership.Prisma8SchemaNamesSQL,
+	"{untracked schemas}", ops.QuoteLiteral(ownership.LogSchema)+", "+toolhistory.Prisma8SchemaNamesSQL,
 	"{history schemas}", ownership.HistorySchemaNamesSQL,
 	"{older record}", ops.QuoteLiteral(ownership.OlderRecordTable),
 )
@@ -109,7 +109,7 @@ var constantFormats = map[string]string{
 
 // prismaTablesSQL has the names of Prisma 8's own tables, if it has created them. An application may use their schema, too.
 // Baselines of earlier versions contain these tables, so both sides of a comparison omit them.
-const prismaTablesSQL = `(SELECT ARRAY[` + ownership.Prisma8TableNamesSQL + `]
+const prismaTablesSQL = `(SELECT ARRAY[` + toolhistory.Prisma8TableNamesSQL + `]
 	FROM columns WHERE parent = 'prisma.signatures' AND attname IN ('space', 'core_hash') HAVING count(*) = 2)`
 
 const differencesSQL = `, present AS MATERIALIZED (

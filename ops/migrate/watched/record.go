@@ -39,21 +39,16 @@ type Change struct {
 type ChangeKind string
 
 const (
-	Migrated ChangeKind = "migrated"
-	Shrunk   ChangeKind = "shrunk"
+	Migrated ChangeKind = "migrated" // in any direction
 	Replaced ChangeKind = "replaced" // the table was dropped, and perhaps created again
 )
 
 // Describe returns words such as "a migration by Knex".
 func (c Change) Describe() string {
-	switch c.Kind {
-	case Shrunk:
-		return "a rollback in the history of " + c.Tool
-	case Replaced:
+	if c.Kind == Replaced {
 		return "a reset or restore of the history of " + c.Tool
-	default:
-		return "a migration by " + c.Tool
 	}
+	return "a migration by " + c.Tool
 }
 
 // DescribeWithTime is for texts that are stored.
@@ -80,39 +75,17 @@ func (r *Record) AddReading(source string, present toolhistory.State, now time.T
 		return
 	}
 
-	for _, change := range listChanges(r.State, present) {
-		change.SeenAt = now
+	for _, event := range present.ListEventsSince(r.State) {
+		change := Change{Tool: event.Tool, Kind: Migrated, SeenAt: now}
+		if event.IsReplaced {
+			change.Kind = Replaced
+		}
 		if !slices.Contains(r.Changes, change) {
 			r.Changes = append(r.Changes, change)
 		}
 	}
 	r.State = present
 	r.Changes = r.Changes[max(0, len(r.Changes)-maxChanges):]
-}
-
-func listChanges(earlier, present toolhistory.State) (changes []Change) {
-	isComplete := max(len(earlier.Tables), len(present.Tables)) <= toolhistory.MaxTables
-	for _, old := range earlier.Tables {
-		table, exists := present.FindTable(old.Name)
-		switch {
-		case !exists && !isComplete:
-		case table.OID != old.OID:
-			changes = append(changes, Change{Tool: old.Tool, Kind: Replaced})
-		case table.IsUnread() || old.IsUnread():
-		case table.Rows.Count < old.Rows.Count:
-			changes = append(changes, Change{Tool: table.Tool, Kind: Shrunk})
-		case *table.Rows != *old.Rows:
-			changes = append(changes, Change{Tool: table.Tool, Kind: Migrated})
-		}
-	}
-
-	for _, table := range present.Tables {
-		_, existed := earlier.FindTable(table.Name)
-		if isComplete && !existed && !table.IsUnread() && table.Rows.Count > 0 {
-			changes = append(changes, Change{Tool: table.Tool, Kind: Migrated})
-		}
-	}
-	return changes
 }
 
 // FindLastChange returns the last change that may have happened between two times.

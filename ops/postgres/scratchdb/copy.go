@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // Copy is a scratch database with rows of a real one. Only its creator uses it.
@@ -19,9 +20,10 @@ type Copy struct {
 
 // RowOrigin says in which state the real database was when it had the rows of a copy.
 type RowOrigin struct {
-	At               time.Time
-	IsPresent        bool   // the real database has not changed since; MigrationVersion is then unknown
-	MigrationVersion string // the last version or name in the migration tool's table; empty if there was none
+	At        time.Time
+	IsPresent bool // the real database has not changed since
+	// CompareHistories says which migrations have run between At and a later state. It is nil with IsPresent.
+	CompareHistories func(later toolhistory.State) toolhistory.Comparison
 }
 
 // TableSelection says which tables of a copy need their rows if there is no room for all tables. Tables to which a

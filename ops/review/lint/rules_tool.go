@@ -8,12 +8,12 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/review/lint/locking"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 func checkFileRefusal(s *judgedStatement) {
@@ -39,7 +39,7 @@ func checkFileEmpty(s *judgedStatement) {
 func checkHistoryTable(s *judgedStatement) {
 	for _, l := range s.locks {
 		schemaName, name := schema.SplitKey(l.Relation)
-		if ownership.IsHistoryTable(schemaName, name, s.schema.History) {
+		if toolhistory.IsHistory(schemaName, name, s.schema.History) {
 			f := Finding{Table: l.Relation}
 			s.addRelevantFinding(f.withMessage("%s changes %s, the migration history.", s.Tag, schema.DisplayName(l.Relation)))
 			return

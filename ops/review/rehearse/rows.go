@@ -2,7 +2,6 @@ package rehearse
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -69,17 +68,10 @@ func (r *rehearsalRun) readAndRehearseOnRows(ctx context.Context, current migrat
 func (r *rehearsalRun) copyRowsAndRun(
 	ctx context.Context, current migrate.Status, copyTables func(tableSelector) (scratchdb.Copy, error), maxBytes int64,
 ) error {
-	var earlierSteps []lint.ParsedStep
-	selectTables := func(origin scratchdb.RowOrigin) (_ scratchdb.TableSelection, err error) {
-		if !origin.IsPresent {
-			var steps []migrate.Step
-			steps, err = current.StepsSince(origin.MigrationVersion, origin.At)
-			earlierSteps = lint.ParseSteps(steps)
-		}
-
-		selection := selectUsedTables(slices.Concat(earlierSteps, r.steps))
+	selectTables := func(origin scratchdb.RowOrigin) (scratchdb.TableSelection, error) {
+		selection := selectUsedTables(slices.Concat(r.listLaterSteps(ctx, origin, current), r.steps))
 		selection.MaxBytes = maxBytes
-		return selection, err
+		return selection, nil
 	}
 
 	copied, err := copyTables(selectTables)
@@ -99,8 +91,10 @@ func (r *rehearsalRun) copyRowsAndRun(
 	r.scratch = scratch
 	defer connect.Close(scratch.adminConn)
 	defer r.closeSessions()
-	if err := r.runEarlierSteps(ctx, earlierSteps); err != nil {
-		return r.recordRefusal(err)
+	if !copied.Origin.IsPresent {
+		if err := r.catchUp(ctx, current); err != nil {
+			return r.recordRefusal(err)
+		}
 	}
 	r.workload = r.readWorkload(ctx)
 	err = r.runFiles(ctx, scratch)
@@ -168,38 +162,6 @@ func (r *rehearsalRun) connectToCopy(ctx context.Context, copied scratchdb.Copy)
 		err = dropExternalObjects(ctx, r.conn, &r.missing)
 	}
 	return scratch, err
-}
-
-// runEarlierSteps runs the migrations that the real database has and the copy lacks.
-func (r *rehearsalRun) runEarlierSteps(ctx context.Context, steps []lint.ParsedStep) error {
-	if len(steps) == 0 {
-		return nil
-	}
-	if err := r.addStandIns(ctx, steps); err != nil {
-		return err
-	}
-
-	var trace Trace
-	runner, err := r.newFileRunner(ctx, &trace)
-	if err != nil {
-		return err
-	}
-
-	for i, step := range steps { // each of them may have rewritten all rows
-		runStep := func(ctx context.Context) error { return runner.runSteps(ctx, steps[i:i+1]) }
-		if err := r.limitSize(ctx, runStep); err != nil {
-			return err
-		}
-
-		if f := trace.Failure; f != nil {
-			return &ops.Error{
-				Message: fmt.Sprintf("%s has run since the backup, and fails on the rows of the backup: %s.",
-					ops.PrintableName(step.Step.Migration.Name), strings.TrimSuffix(f.Message, ".")),
-				Hint: "Take a new backup: /db backup now.",
-			}
-		}
-	}
-	return nil
 }
 
 // selectUsedTables selects the tables that the steps name, for a database that is too large to copy. In text that the

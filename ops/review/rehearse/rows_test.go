@@ -14,13 +14,14 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/scratchdb"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // fakeRowSource is a source whose copies have the state after some SQL.
 type fakeRowSource struct {
 	tb          testing.TB
 	sql         string
-	version     string
+	histories   toolhistory.State        // at the time of the rows
 	selection   scratchdb.TableSelection // the last one
 	onCopied    func()
 	emptyTables []string
@@ -33,7 +34,10 @@ func (f *fakeRowSource) CopyTables(
 	if err != nil {
 		return c, err
 	}
-	c.Origin = scratchdb.RowOrigin{At: time.Date(2026, 12, 1, 3, 0, 0, 0, time.UTC), MigrationVersion: f.version}
+	c.Origin = scratchdb.RowOrigin{
+		At:               time.Date(2026, 12, 1, 3, 0, 0, 0, time.UTC),
+		CompareHistories: func(later toolhistory.State) toolhistory.Comparison { return later.CompareWith(f.histories) },
+	}
 	f.selection, err = selectTables(c.Origin)
 	if err != nil {
 		return c, err

@@ -125,6 +125,10 @@ func chooseTableData(
 		return all, nil
 	}
 
+	isUsed := selection.IsUsed
+	selection.IsUsed = func(schema, name string) bool { // the history says which migrations the rows have missed
+		return isUsed(schema, name) || b.IsRecord(backup.Table{Schema: schema, Name: name})
+	}
 	selected := selectTableData(entries, selection)
 	return selected, preflight.CheckRoomForTables(ctx, s, b, entries, selected, selection.MaxBytes)
 }

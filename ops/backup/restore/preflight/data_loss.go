@@ -2,30 +2,29 @@ package preflight
 
 import (
 	"cmp"
+	"context"
 	"slices"
+
+	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
 	"github.com/dbbot/dbbot/ops/backup/restore"
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/history"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // compareTablesWithBackup finds the tables that one side lacks or has with another number of rows. Only the first
-// exactlyCounted tables of live have exact row counts. It omits dbbot's record of migrations, which is no data of the
-// application.
+// exactlyCounted tables of live have exact row counts.
 func compareTablesWithBackup(d *restore.DataLoss, saved, live backup.Inventory, exactlyCounted int) {
 	hasEqualTotal := inventory.PartitionsWithEqualParentTotal(saved.Tables, live.Tables)
 	backupRows := map[[2]string]int64{}
 	for _, t := range saved.Tables {
-		if !ownership.IsRecordOfDbbot(t.Schema, t.Name) {
-			backupRows[[2]string{t.Schema, t.Name}] = t.Rows
-		}
+		backupRows[[2]string{t.Schema, t.Name}] = t.Rows
 	}
 	for i, t := range live.Tables {
-		if ownership.IsRecordOfDbbot(t.Schema, t.Name) {
-			continue
-		}
 		name := ops.PrintableName(t.Schema) + "." + ops.PrintableName(t.Name)
 		rows, exists := backupRows[[2]string{t.Schema, t.Name}]
 		delete(backupRows, [2]string{t.Schema, t.Name})
@@ -47,6 +46,34 @@ func compareTablesWithBackup(d *restore.DataLoss, saved, live backup.Inventory, 
 	d.ChangedTables = restore.TruncateList(d.ChangedTables)
 	d.MissingTables = restore.TruncateList(d.MissingTables)
 	d.DroppedTables = restore.TruncateList(d.DroppedTables)
+}
+
+// omitRecords leaves the application's data. DataLoss.Migrations says how the records of migrations differ.
+func omitRecords(b backup.Backup, tables []backup.Table) []backup.Table {
+	return slices.DeleteFunc(slices.Clone(tables), b.IsRecord)
+}
+
+// compareMigrations returns nil if the live histories cannot be read, because that must not prevent a restore.
+func compareMigrations(ctx context.Context, live *pgx.Conn, b backup.Backup) *toolhistory.Comparison {
+	source := history.AllTools{ReadsNames: true}
+	if b.Migration != nil {
+		source.Tool = migrate.Tool(b.Migration.Tool)
+		source.Table = b.Migration.Table
+	}
+
+	var present toolhistory.State
+	err := pgx.BeginTxFunc(ctx, live, pgx.TxOptions{AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
+		_, err := tx.Exec(ctx, "SET LOCAL lock_timeout = '2s'")
+		if err != nil {
+			return err
+		}
+		present, err = source.Read(ctx, tx)
+		return err
+	})
+	if err != nil {
+		return nil
+	}
+	return new(b.CompareHistories(present))
 }
 
 func difference(t restore.TableChange) int64 {

@@ -79,7 +79,7 @@ func TestRestoreDataLossReportCountsSmallTablesAndEstimatesLargeOnes(t *testing.
 	}))
 }
 
-func TestRestoreDataLossReportOmitsRecordOfDbbot(t *testing.T) {
+func TestRestoreDataLossReportOmitsRecordsOfMigrations(t *testing.T) {
 	t.Parallel()
 	saved := backup.Inventory{Tables: []backup.Table{
 		{Schema: "dbbot_migrations", Name: "steps", Rows: 1},
@@ -89,8 +89,11 @@ func TestRestoreDataLossReportOmitsRecordOfDbbot(t *testing.T) {
 	live := backup.Inventory{Tables: []backup.Table{
 		{Schema: "dbbot_migrations", Name: "steps", Rows: 2},
 		{Schema: "dbbot_migrations", Name: "accepted"},
+		{Schema: "public", Name: "knex_migrations", Rows: 3},
 		{Schema: "public", Name: "steps", Rows: 3},
 	}}
+	saved.Tables = omitRecords(backup.Backup{}, saved.Tables)
+	live.Tables = omitRecords(backup.Backup{}, live.Tables)
 
 	var lost restore.DataLoss
 	compareTablesWithBackup(&lost, saved, live, len(live.Tables))

@@ -83,7 +83,7 @@ func compareApplicationTables(
 
 	isReplaced := func(t backup.Table) bool {
 		isOther := slices.Contains(otherSchemas, t.Schema) || !ownership.IsApplicationObject(t.Schema, "", "")
-		return !isOther || ownership.IsHistorySchema(t.Schema)
+		return !isOther
 	}
 	exactlyCounted = len(ops.Filter(live.Tables[:exactlyCounted], isReplaced))
 	saved.Tables, live.Tables = ops.Filter(saved.Tables, isReplaced), ops.Filter(live.Tables, isReplaced)

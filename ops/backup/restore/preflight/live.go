@@ -190,10 +190,13 @@ func readDataLoss(ctx context.Context, s *dbserver.Server, live *pgx.Conn, b bac
 				contents.Tables[i].Rows = inventory.UnknownRows
 			}
 		}
+		counted = len(omitRecords(b, contents.Tables[:counted]))
+		saved := backup.Inventory{Tables: omitRecords(b, b.Contents.Tables)}
+		present := backup.Inventory{Tables: omitRecords(b, contents.Tables)}
 		if replaced.IsInPlace {
-			compareApplicationTables(loss, b.Contents, contents, counted, plan.otherSchemas)
+			compareApplicationTables(loss, saved, present, counted, plan.otherSchemas)
 		} else {
-			compareTablesWithBackup(loss, b.Contents, contents, counted)
+			compareTablesWithBackup(loss, saved, present, counted)
 		}
 		isNewDatabase := b.Server.SystemID != s.SystemID || len(contents.Tables) == 0
 		plan.Properties = plan.mergeProperties(b.DatabaseProperties, plan.Properties, isNewDatabase)
@@ -202,6 +205,7 @@ func readDataLoss(ctx context.Context, s *dbserver.Server, live *pgx.Conn, b bac
 	if err != nil {
 		return dbserver.ExplainServerError(err)
 	}
+	loss.Migrations = compareMigrations(ctx, live, b)
 	if b.Server.SystemID == s.SystemID && b.LSN != "" {
 		// Some managed servers refuse this. The number only adds to the list of changed tables.
 		_ = s.Conn.QueryRow(ctx, "SELECT pg_wal_lsn_diff(pg_current_wal_lsn(), $1::text::pg_lsn)::bigint", b.LSN).

@@ -12,7 +12,6 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/inventory"
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/restore/dbserver"
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
@@ -22,6 +21,13 @@ type tableSet map[string]bool
 
 func (t tableSet) HasTable(table backup.Table) bool { return t[qualifyTable(table)] }
 
+// addRecords adds the migration histories. They say which migrations the rows of a copy have missed.
+func (t tableSet) addRecords(b backup.Backup) {
+	for _, table := range ops.Filter(b.Contents.Tables, b.IsRecord) {
+		t[qualifyTable(table)] = true
+	}
+}
+
 func qualifyTable(table backup.Table) string { return table.Schema + "." + table.Name }
 
 // previewPartialCopy chooses the tables that the target names, or else those that have lost something since the backup. It
@@ -30,7 +36,7 @@ func previewPartialCopy(ctx context.Context, s *dbserver.Server, b backup.Backup
 	names, partitions, referring := s.Target.Tables, tableSet{}, tableSet{}
 	err := readLiveDatabase(ctx, s, b, func(tx pgx.Tx) (err error) {
 		if names == nil {
-			names, err = findTablesWithLosses(ctx, tx, b.Contents.Tables)
+			names, err = findTablesWithLosses(ctx, tx, b)
 		}
 		if err == nil {
 			err = readDependentTables(ctx, tx, names, partitions, referring)
@@ -53,8 +59,9 @@ func previewPartialCopy(ctx context.Context, s *dbserver.Server, b backup.Backup
 
 	maps.Copy(referring, partitions)
 	for _, tables := range []tableSet{referring, partitions} {
-		plan.Current.NeededBytes = estimateCopyBytes(b, tables)
 		plan.CopiedTables = ops.Map(ops.Filter(b.Contents.Tables, tables.HasTable), qualifyTable)
+		tables.addRecords(b)
+		plan.Current.NeededBytes = estimateCopyBytes(b, tables)
 		plan.Omissions.FilledTables = tables
 		if !plan.room.IsShortOf(plan.Current.NeededBytes) {
 			break
@@ -83,7 +90,7 @@ func readLiveDatabase(ctx context.Context, s *dbserver.Server, b backup.Backup, 
 }
 
 // findTablesWithLosses returns the saved tables that were dropped, or have lost rows or columns.
-func findTablesWithLosses(ctx context.Context, tx pgx.Tx, saved []backup.Table) (names []string, _ error) {
+func findTablesWithLosses(ctx context.Context, tx pgx.Tx, b backup.Backup) (names []string, _ error) {
 	live, err := inventory.Read(ctx, tx)
 	if err != nil {
 		return nil, err
@@ -98,11 +105,11 @@ func findTablesWithLosses(ctx context.Context, tx pgx.Tx, saved []backup.Table) 
 		liveTables[qualifyTable(table)] = table
 	}
 
-	for _, was := range saved {
+	for _, was := range b.Contents.Tables {
 		now, exists := liveTables[qualifyTable(was)]
 		hasLostRows := restore.TableChange{BackupRows: was.Rows, LiveRows: now.Rows}.HasLostRows()
 		hasLostData := !exists || hasLostRows || now.DroppedColumns > was.DroppedColumns
-		if hasLostData && !ownership.IsRecordOfDbbot(was.Schema, was.Name) {
+		if hasLostData && !b.IsRecord(was) {
 			names = append(names, qualifyTable(was))
 		}
 	}

@@ -1,0 +1,29 @@
+package losses
+
+import (
+	"strings"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/loss"
+)
+
+// BuildDroppedNotice says that a watched migration has dropped large tables. It may be intended, so it is no alarm.
+func BuildDroppedNotice(target ops.Target, dropped loss.Dropped) answer.View {
+	var rows int64
+	var names []string
+	for _, table := range dropped.Tables {
+		rows += table.Rows
+		names = append(names, strings.TrimPrefix(table.Name, "public."))
+	}
+
+	count := ops.FormatCount(len(names), "table")
+	title := "A migration by " + dropped.Tool + " dropped " + count + " of " + answer.ShortName(target.Database)
+	view := answer.NewShort(ops.NoSeverity, title)
+	view.Lead = answer.Textf("%v had about %s.", answer.LiteralNames(names), answer.FormatGroupedCount(rows, "row"))
+
+	restore := "/db " + command.FormatCall(command.BackupBeforeInfo.DatabaseCall(target.Database))
+	view.Notes = []answer.Text{answer.Textf("If that was a mistake: %v", answer.LiteralSpan(restore))}
+	return *view
+}

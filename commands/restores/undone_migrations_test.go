@@ -1,0 +1,85 @@
+package restores_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dbbot/dbbot/commands/command"
+	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/ops/migrate/watched"
+	"github.com/dbbot/dbbot/ops/platform/restorepoint"
+	"github.com/dbbot/dbbot/ops/testkit"
+	"github.com/dbbot/dbbot/ops/testkit/tasktest"
+	"github.com/dbbot/dbbot/ops/toolhistory"
+)
+
+func newKnexState(entries ...string) toolhistory.State {
+	table := toolhistory.Table{Tool: "Knex", Rows: &toolhistory.Rows{Count: len(entries)}, Entries: entries}
+	return toolhistory.State{Tables: []toolhistory.Table{table}}
+}
+
+func expectText(t *testing.T, text, want string) {
+	t.Helper()
+	if !strings.Contains(text, want) {
+		t.Errorf("want %q in:\n%s", want, text)
+	}
+}
+
+// rewindingProvider also returns the migration history to an earlier state.
+type rewindingProvider struct {
+	*FakeProvider
+	rewind func()
+}
+
+func (r rewindingProvider) RestoreInPlace(
+	ctx context.Context, point restorepoint.Point, copyName string, progress restorepoint.ProgressFunc,
+) error {
+	r.rewind()
+	return r.FakeProvider.RestoreInPlace(ctx, point, copyName, progress)
+}
+
+func TestProvidersRestoreCountsMigrationsBeforeItAndNamesThemAfterIt(t *testing.T) {
+	histories := &FakeHistories{State: newKnexState("1.js", "2.js", "3.js")}
+	neon := rewindingProvider{NewFakeNeon(), func() { histories.State = newKnexState("1.js") }}
+	at := neon.History.EarliestMoment.Add(time.Hour).UTC().Truncate(time.Minute)
+
+	_, tools := restoreTools(NightlyBackups())
+	tools.Histories = histories
+	tools.TaskRecords = &tasktest.MemoryStore{}
+	Configure(tools.Databases, "orders", func(d *command.Database) { d.Provider = neon })
+	seen := watched.Record{Changes: []watched.Change{
+		{Tool: "Knex", SeenAt: at.Add(-time.Minute)},
+		{Tool: "Knex", SeenAt: at.Add(time.Minute)},
+	}}
+	testkit.FailOnError(t, watched.Records.Write(t.Context(), tools.TaskRecords, "orders", seen))
+
+	change := ParseChange(t, tools, "rewind live "+at.Format("2006-01-02T15:04Z")+" orders")
+	planned, err := change.Plan(t.Context())
+	testkit.FailOnError(t, err)
+	expectText(t, planned.View.Short.FormatText(), "Undoes at least 1 migration of Knex")
+
+	const undone = "warning: Undid 2 migrations of Knex: 2.js, 3.js."
+	view, err := change.Run(t.Context(), SampleRequest, planned.Plan, IgnoreProgress)
+	testkit.FailOnError(t, err)
+	expectText(t, view.Short.FormatText(), undone)
+
+	_, view, err = change.InspectOrphaned(t.Context(), SampleRequest, planned.Plan)
+	testkit.FailOnError(t, err)
+	expectText(t, view.Short.FormatText(), undone)
+}
+
+func TestUndoSaysIfItCannotCompareTheHistories(t *testing.T) {
+	for name, histories := range map[string]*FakeHistories{
+		"restore by an older version": {State: newKnexState("1.js")},
+		"unreadable":                  {Err: errors.New("no connection")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			_, tools := restoreTools(NightlyBackups())
+			tools.Histories = histories
+			expectText(t, PlanAsText(t, tools, "restore undo orders"), "could not compare the migration histories")
+		})
+	}
+}

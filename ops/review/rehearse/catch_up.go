@@ -1,0 +1,94 @@
+package rehearse
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/history"
+	"github.com/dbbot/dbbot/ops/postgres/scratchdb"
+	"github.com/dbbot/dbbot/ops/review/lint"
+)
+
+const newBackupHint = "Take a new backup: /db backup now."
+
+// listLaterSteps returns the files that have run since a backup, as far as its manifest shows them. They only decide
+// which tables get their rows in a partial copy.
+func (r *rehearsalRun) listLaterSteps(
+	ctx context.Context, origin scratchdb.RowOrigin, current migrate.Status,
+) []lint.ParsedStep {
+	if origin.IsPresent {
+		return nil
+	}
+
+	source := history.AllTools{Tool: r.options.Tool, Table: r.real.history, ReadsNames: true}
+	present, err := source.Read(ctx, r.real.Reader)
+	if err != nil { // the tables of the pending files still get their rows
+		return nil
+	}
+
+	applied := migrate.MigrationSet{Tool: current.Tool, Migrations: current.Applied}
+	var steps []migrate.Step
+	for _, change := range origin.CompareHistories(present).Changes {
+		for _, m := range applied.ListAddedMigrations(change) {
+			if m.Up != nil {
+				steps = append(steps, migrate.Step{Migration: m})
+			}
+		}
+	}
+	return lint.ParseSteps(steps)
+}
+
+// catchUp compares the history of the copy with the real one, and runs the migrations that the copy lacks.
+func (r *rehearsalRun) catchUp(ctx context.Context, current migrate.Status) error {
+	source := history.Source{Tool: r.options.Tool, Table: r.real.history, Alias: r.options.Alias}
+	earlier, err := source.Read(ctx, r.scratch.adminConn)
+	if err != nil {
+		return &ops.Error{Message: "The migration history of the backup is unreadable.", Hint: newBackupHint, Cause: err}
+	}
+
+	steps, err := current.StepsSinceHistory(earlier.History)
+	if err != nil {
+		reason := ops.ErrorMessage(err, "")
+		return &ops.Error{Message: "The backup has other migrations. " + reason, Hint: newBackupHint, Cause: err}
+	}
+	if undone, isFound := ops.Find(steps, func(step migrate.Step) bool { return step.Down }); isFound {
+		name := ops.PrintableName(undone.Migration.Name)
+		return &ops.Error{Message: name + " was undone since the backup.", Hint: newBackupHint}
+	}
+	return r.runEarlierSteps(ctx, lint.ParseSteps(steps))
+}
+
+// runEarlierSteps runs the migrations that the real database has and the copy lacks.
+func (r *rehearsalRun) runEarlierSteps(ctx context.Context, steps []lint.ParsedStep) error {
+	if len(steps) == 0 {
+		return nil
+	}
+	if err := r.addStandIns(ctx, steps); err != nil {
+		return err
+	}
+
+	var trace Trace
+	runner, err := r.newFileRunner(ctx, &trace)
+	if err != nil {
+		return err
+	}
+
+	for i, step := range steps { // each of them may have rewritten all rows
+		runStep := func(ctx context.Context) error { return runner.runSteps(ctx, steps[i:i+1]) }
+		if err := r.limitSize(ctx, runStep); err != nil {
+			return err
+		}
+
+		if f := trace.Failure; f != nil {
+			return &ops.Error{
+				Message: fmt.Sprintf("%s has run since the backup, and fails on the rows of the backup: %s.",
+					ops.PrintableName(step.Step.Migration.Name), strings.TrimSuffix(f.Message, ".")),
+				Hint: newBackupHint,
+			}
+		}
+	}
+	return nil
+}
