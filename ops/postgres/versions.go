@@ -87,6 +87,7 @@ var sqlByVersion = map[string][]struct {
 	"purpose":                 {{14, buildPurposeSQL("pg_locks")}},
 	"purpose by copied locks": {{14, buildPurposeSQL("lock")}},
 	"application's relations": {{14, ownership.RelationsSQL}},
+	"job queues' schemas":     {{14, ownership.JobQueueSchemaNamesSQL()}},
 	"provider's roles":        {{14, ownership.ProviderRolesSQL}},
 
 	"visitors":         {{14, visitorsSQL}},

@@ -74,7 +74,7 @@ func (c *Conn) TrackDrift(ctx context.Context) (migrate.Drift, error) {
 
 	isSettled := !compared.isUnfinished && compared.Position == progress.position
 	isCurrent := compared.uncomparedReason == "" && maps.Equal(stored.Reported, compared.Reported) &&
-		len(stored.Suspected) == 0 && !slices.ContainsFunc(compared.listKeys(), compared.isImpliedByOther)
+		len(stored.Suspected) == 0 && !slices.ContainsFunc(compared.listKeys(), compared.needsNoReport)
 	if !isSettled || isCurrent {
 		return compared.drift(), nil
 	}
@@ -232,7 +232,7 @@ func (c *Conn) selectDrift(ctx context.Context, compared *comparison) error {
 func (c *comparison) countsAsDrift(key string, isDrift func(key string) bool, canCompareAccess bool) bool {
 	o := c.findObject(key)
 	switch {
-	case c.isImpliedByOther(key):
+	case c.needsNoReport(key):
 		return false
 	case canCompareAccess || !o.IsAboutAccess():
 		return isDrift(key)
@@ -242,9 +242,10 @@ func (c *comparison) countsAsDrift(key string, isDrift func(key string) bool, ca
 	return c.isAsReported(key) || c.isCreatedOrDropped(parent) && isDrift(parent)
 }
 
-// isImpliedByOther is true, for example, for the owner of a new table. The next baseline gets it without a report.
-func (c *comparison) isImpliedByOther(key string) bool {
-	return c.findObject(key).IsImplied && c.isCreatedOrDropped(key)
+// needsNoReport is true, for example, for the owner of a new table. The next baseline gets such a difference.
+func (c *comparison) needsNoReport(key string) bool {
+	isImpliedByOther := c.findObject(key).IsImplied && c.isCreatedOrDropped(key)
+	return isImpliedByOther || snapshot.IsUpgradeOfJobQueue(c.recorded, c.present, key)
 }
 
 // findObject returns the present object, or the recorded one if it was dropped.

@@ -1,5 +1,6 @@
 // Package snapshot reads the objects of a database with one query, and compares two such readings.
-// Begin with snapshot.go. The file additions.go decides which created objects are harmless.
+// Begin with snapshot.go. The file additions.go decides which created objects are harmless, and job_queues.go
+// which differences are the work of a job queue.
 package snapshot
 
 import (

@@ -10,7 +10,7 @@ WITH estimate AS MATERIALIZED (
   WHERE c.relkind = 'r'
     AND c.relpersistence = 'p'
     AND c.oid IN ({{application's relations}})
-    AND n.nspname NOT IN ('pgboss', 'graphile_worker')
+    AND n.nspname NOT IN ({{job queues' schemas}})
   GROUP BY 1
 ),
 largest AS (
