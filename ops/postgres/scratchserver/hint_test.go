@@ -17,6 +17,11 @@ func TestInstallHintNamesPackageOfTheSystem(t *testing.T) {
 		{"linux", Obstacle{MissingExtension: "timescaledb"}, ""},
 		{"darwin", Obstacle{Major: 16, IsServerMissing: true}, "Homebrew, the package is postgresql@16."},
 		{"darwin", Obstacle{Major: 17, MissingExtension: "vector"}, "Homebrew, the package is pgvector."},
+		{"darwin", Obstacle{Major: 19, MissingExtension: "vector"}, "If brew info pgvector does not list postgresql@19"},
+		{"darwin", Obstacle{Major: 16, MissingExtension: "vector"}, "Homebrew's pgvector is not for PostgreSQL 16."},
+		{"darwin", Obstacle{Major: 15, MissingExtension: "postgis"}, "Homebrew's postgis is not for PostgreSQL 15."},
+		{"darwin", Obstacle{Major: 18, MissingExtension: "postgis"}, "Homebrew, the package is postgis."},
+		{"darwin", Obstacle{Major: 16, MissingExtension: "timescaledb"}, ""},
 		{"darwin", Obstacle{MissingLocale: "en_US.utf8"}, ""},
 	} {
 		got := tt.obstacle.formatInstallHint(tt.goos)

@@ -112,32 +112,40 @@ func (o *Obstacle) DebianPackage() string {
 	return ""
 }
 
-// findHomebrewPackage returns "" for a locale, because those are part of the system.
-func (o *Obstacle) findHomebrewPackage() string {
-	switch {
-	case o.IsServerMissing:
-		return fmt.Sprintf("postgresql@%d", o.Major)
-	case o.MissingExtension == "vector":
-		return "pgvector"
-	case o.MissingExtension == "postgis":
-		return "postgis"
+// oldestHomebrewMajor is the oldest version that Homebrew's pgvector and postgis may serve. Homebrew builds them for
+// only two versions, and drops the older one after a new release.
+const oldestHomebrewMajor = 17
+
+// formatHomebrewHint returns "" for a locale, because those are part of the system.
+func (o *Obstacle) formatHomebrewHint() string {
+	const installHint = "Install it there. With Homebrew, the package is %s."
+	if o.IsServerMissing {
+		return fmt.Sprintf(installHint, fmt.Sprint("postgresql@", o.Major))
 	}
-	return ""
+
+	name := map[string]string{"vector": "pgvector", "postgis": "postgis"}[o.MissingExtension]
+	switch {
+	case name == "":
+		return ""
+	case o.Major < oldestHomebrewMajor:
+		return fmt.Sprintf("Build it there from source, because Homebrew's %s is not for PostgreSQL %d.", name, o.Major)
+	}
+
+	const otherVersionHint = " If brew info %[1]s does not list postgresql@%[2]d, build it from source."
+	return fmt.Sprintf(installHint+otherVersionHint, name, o.Major)
 }
 
 // formatInstallHint returns "" if the system has no package for the obstacle.
 func (o *Obstacle) formatInstallHint(goos string) string {
-	name := o.DebianPackage()
-	hint := "Install it there. On Debian and Ubuntu, the package is " + name + ", and dbbot init offers it."
 	if goos == "darwin" {
-		name = o.findHomebrewPackage()
-		hint = "Install it there. With Homebrew, the package is " + name + "."
+		return o.formatHomebrewHint()
 	}
 
+	name := o.DebianPackage()
 	if name == "" {
 		return ""
 	}
-	return hint
+	return "Install it there. On Debian and Ubuntu, the package is " + name + ", and dbbot init offers it."
 }
 
 // addInstallHint returns o.
