@@ -19,8 +19,7 @@ func (bc *backupCheck) observeUnusualBackups(ctx context.Context) {
 	stored := bc.contents.Backups
 	p := problem.BackupUnusual.AbsentFrom(bc.Target.Database)
 	if kept := ops.Filter(stored, backup.Backup.IsKeptForLoss); len(kept) > 0 {
-		p = describeLosses(p, kept)
-		p.Summary = answer.JoinNonEmpty(" ", p.Summary, bc.describeWatchedMigrationAfter(ctx, kept[0]))
+		p = bc.describeLosses(ctx, p, kept)
 	} else if len(stored) > 0 {
 		p.Summary = describeAnomalies(p.Database, stored)
 	}
@@ -34,6 +33,7 @@ func (bc *backupCheck) observeUnusualBackups(ctx context.Context) {
 }
 
 // describeWatchedMigrationAfter returns a sentence about a migration between a backup and the next one, or "".
+// An active team migrates between most backups. So only a reset may explain rows that a remaining table has lost.
 func (bc *backupCheck) describeWatchedMigrationAfter(ctx context.Context, kept backup.Backup) string {
 	later := ops.Filter(bc.contents.Backups, func(b backup.Backup) bool { return b.Started.After(kept.Started) })
 	record, err := watched.ReadRecord(ctx, bc.stateDB, bc.Target.Database)
@@ -42,18 +42,19 @@ func (bc *backupCheck) describeWatchedMigrationAfter(ctx context.Context, kept b
 	}
 
 	change, isFound := record.FindLastChange(kept.Started, later[len(later)-1].Started)
-	if !isFound {
+	hasDroppedTable := slices.ContainsFunc(kept.ListOpenLosses(), func(t backup.LostTable) bool { return t.IsDropped })
+	if !isFound || !hasDroppedTable && change.Kind != watched.Replaced {
 		return ""
 	}
 	return "Possible cause: " + change.DescribeWithTime() + "."
 }
 
 // describeLosses takes the backups that are kept for a loss, newest first.
-func describeLosses(p problem.Problem, kept []backup.Backup) problem.Problem {
+func (bc *backupCheck) describeLosses(ctx context.Context, p problem.Problem, kept []backup.Backup) problem.Problem {
 	var sentences []string
 	for _, b := range kept {
 		keeping := "dbbot keeps the backup from " + ops.Time(b.Started).Verbatim() + ", which has that data."
-		sentences = append(sentences, describeLostTables(b), keeping)
+		sentences = append(sentences, describeLostTables(b), keeping, bc.describeWatchedMigrationAfter(ctx, b))
 
 		for _, table := range b.ListOpenLosses() {
 			p.LostTables = append(p.LostTables, table.Name)
@@ -62,7 +63,7 @@ func describeLosses(p problem.Problem, kept []backup.Backup) problem.Problem {
 	slices.Sort(p.LostTables)
 
 	p.Topic, p.LostTables = problem.LostRowsTopic, slices.Compact(p.LostTables)
-	p.Summary = strings.Join(sentences, " ")
+	p.Summary = answer.JoinNonEmpty(" ", sentences...)
 	p.Fix = "Restore the rows. If the deletion was intended, an approver can close this alarm."
 	return p
 }

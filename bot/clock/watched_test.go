@@ -104,6 +104,7 @@ func TestWatchedMigrationExplainsOnlyWhatFollowsIt(t *testing.T) {
 		check.contents.Backups = make([]backup.Backup, 2)
 		check.contents.Backups[0].Started = at
 		check.contents.Backups[1].Started = at.Add(-time.Hour)
+		check.contents.Backups[1].KeepReason = &backup.KeepReason{LostTables: []backup.LostTable{{IsDropped: true}}}
 
 		for place, text := range map[string]string{
 			"loss":              check.describeWatchedMigrationAfter(t.Context(), check.contents.Backups[1]),

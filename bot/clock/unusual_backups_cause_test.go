@@ -1,0 +1,53 @@
+package clock
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/migrate/watched"
+	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/testkit"
+)
+
+func TestWatchedMigrationIsBlamedOnlyForDroppedTables(t *testing.T) {
+	shrunk := backup.LostTable{Name: "public.sessions", RowsBefore: 900, Rows: 100}
+	emptied := backup.LostTable{Name: "public.sessions", RowsBefore: 900}
+	dropped := backup.LostTable{Name: "public.coupons", RowsBefore: 900, IsDropped: true}
+	restored := dropped
+	restored.RestoredAt = time.Unix(1, 0)
+
+	for _, tt := range []struct {
+		name     string
+		kind     watched.ChangeKind
+		tables   []backup.LostTable
+		isBlamed bool
+	}{
+		{"deleted rows", watched.Migrated, []backup.LostTable{shrunk}, false},
+		{"emptied table", watched.Migrated, []backup.LostTable{emptied}, false},
+		{"dropped table that is back", watched.Migrated, []backup.LostTable{restored, shrunk}, false},
+		{"dropped table", watched.Migrated, []backup.LostTable{dropped}, true},
+		{"dropped table and deleted rows", watched.Migrated, []backup.LostTable{shrunk, dropped}, true},
+		{"emptied table after a reset", watched.Replaced, []backup.LostTable{emptied}, true},
+	} {
+		n := newSchedulerFixture(t)
+		record := watched.Record{Changes: []watched.Change{{Tool: "Knex", Kind: tt.kind, SeenAt: n.now}}}
+		testkit.FailOnError(t, watched.Records.Write(t.Context(), n.fakeStateDB, "orders", record))
+
+		backups := make([]backup.Backup, 2)
+		backups[0].Started = n.now.Add(time.Hour)
+		backups[1].Started = n.now.Add(-time.Hour)
+		backups[1].KeepReason = &backup.KeepReason{LostTables: tt.tables}
+		check := backupCheck{stateDB: n.fakeStateDB, BackupSettings: BackupSettings{Target: orders}}
+		check.contents.Backups = backups
+
+		alarm := check.describeLosses(t.Context(), problem.BackupUnusual.AbsentFrom("orders"), backups[1:])
+		if !alarm.IsOpen() {
+			t.Errorf("%s: got no alarm", tt.name)
+		}
+		if strings.Contains(alarm.Summary, "Possible cause") != tt.isBlamed {
+			t.Errorf("%s: got %q, want a cause: %t", tt.name, alarm.Summary, tt.isBlamed)
+		}
+	}
+}
