@@ -10,6 +10,8 @@ import (
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/audit"
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
@@ -33,6 +35,9 @@ type driftCheck struct {
 	IncompleteCount int // checks in a row that could not compare everything
 	HasProblem      bool
 	HasCompared     bool // some check has compared everything
+	// IsCreationAudited is set from the audit entry about dbbot's record until a comparison has used that record. So
+	// attempts that fail share one entry.
+	IsCreationAudited bool `json:",omitempty"`
 
 	StartFailures startFailures `json:",omitzero"`
 }
@@ -123,7 +128,7 @@ func (t *tick) checkDrift(ctx context.Context, target ops.Target, check driftChe
 	check.SkippedTicks = 0
 	check.IncompleteCount++
 
-	drift, err := t.Migrations.TrackDrift(ctx, target)
+	drift, err := t.Migrations.TrackDrift(ctx, target, func() error { return t.auditRecordCreation(ctx, target, &check) })
 	if connect.IsLockTimeout(err) { // usually a migration; a lock that lasts has its own alarm
 		return check, nil
 	}
@@ -143,8 +148,31 @@ func (t *tick) checkDrift(ctx context.Context, target ops.Target, check driftChe
 	check.HasProblem = result.IsOpen()
 	if drift.UncomparedReason == "" {
 		check.IncompleteCount, check.HasCompared = 0, true
+		check.IsCreationAudited = false
 	}
 	return check, t.reportResults(ctx, result)
+}
+
+// auditRecordCreation records that dbbot is about to write to a database without a request.
+func (t *tick) auditRecordCreation(ctx context.Context, target ops.Target, check *driftCheck) error {
+	if check.IsCreationAudited {
+		return nil
+	}
+
+	err := t.state.RecordAuditEntry(ctx, audit.Entry{
+		Event:       audit.SchemaAdded,
+		Database:    target.Database,
+		Environment: target.Environment,
+		Detail: "To notice changes outside migrations, dbbot describes the objects and roles in the schema " +
+			ownership.RecordSchema + ", which every role can read.",
+	})
+	if err != nil {
+		return err
+	}
+
+	check.IsCreationAudited = true
+	t.Log.Info("dbbot adds its own schema", "database", target.Database, "schema", ownership.RecordSchema)
+	return nil
 }
 
 func (t *tick) hasRunStatementSince(ctx context.Context, target ops.Target, since time.Time) (bool, error) {

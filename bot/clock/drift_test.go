@@ -2,9 +2,11 @@ package clock
 
 import (
 	"context"
+	"strconv"
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/problem"
@@ -85,6 +87,40 @@ func TestDriftCheckDoesNotFailBecauseOfALock(t *testing.T) {
 		check, err := current.checkDrift(t.Context(), orders, driftCheck{}, n.now)
 		if (err != nil) != wantsFailure || !check.isDue() {
 			t.Errorf("%s: got %+v, %v, want a retry, and an error: %t", code, check, err, wantsFailure)
+		}
+	}
+}
+
+func TestEachCreationOfTheRecordHasOneAuditEntry(t *testing.T) {
+	n := newSchedulerFixture(t)
+	n.DriftDatabases = []ops.Target{orders}
+	unrecorded := migrate.Drift{UncomparedReason: "It has not recorded the schema yet."}
+
+	for i, step := range []struct {
+		name        string
+		lacksRecord bool
+		drift       migrate.Drift
+		wantEntries int
+	}{
+		{"role that may only read", false, unrecorded, 0},
+		{"attempt that fails", true, unrecorded, 1},
+		{"next attempt", true, unrecorded, 1},
+		{"comparison", false, migrate.Drift{}, 1},
+		{"somebody has dropped the record", true, unrecorded, 2},
+	} {
+		n.lacksRecord = step.lacksRecord
+		n.TrackDrift = func(context.Context, ops.Target) (migrate.Drift, error) { return step.drift, nil }
+
+		status := postgres.Status{ReportHeader: postgres.ReportHeader{Target: orders}}
+		rows := []migrate.HistoryRow{{Version: strconv.Itoa(i)}} // a migration makes the check due
+		status.MigrationHistory.Value = migrate.History{Tool: migrate.GolangMigrate, Rows: rows}
+		current := &tick{Scheduler: n.Scheduler, state: n.fakeStateDB}
+		current.readings.statuses = []postgres.Status{status}
+		testkit.FailOnError(t, current.checkDriftIfDue(t.Context(), orders))
+
+		entries := ops.Filter(n.auditEntries, func(e audit.Entry) bool { return e.Event == audit.SchemaAdded })
+		if len(entries) != step.wantEntries {
+			t.Errorf("%s: got %d entries, want %d", step.name, len(entries), step.wantEntries)
 		}
 	}
 }

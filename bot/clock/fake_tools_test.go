@@ -30,6 +30,7 @@ type toolFuncs struct {
 	DescribeIndexEffect  func(context.Context, approval.Request, []trend.StatementReading, time.Time) answer.Text
 	ListExpiredCopies    func(context.Context, string, time.Time) ([]restores.ExpiredCopy, error)
 	TrackDrift           func(context.Context, ops.Target) (migrate.Drift, error)
+	lacksRecord          bool // TrackDrift tries to create dbbot's record
 	merges               mergeFuncs
 	rehearsals           rehearsalFuncs
 }
@@ -97,7 +98,14 @@ func (f fakeTools) FindMerge(_ context.Context, m migrations.MergedMigrations) (
 	return migrate.Merge{Commit: m.Commit, MergerEmail: f.funcs.merges.mergerEmail}, nil
 }
 
-func (f fakeTools) TrackDrift(ctx context.Context, target ops.Target) (migrate.Drift, error) {
+func (f fakeTools) TrackDrift(
+	ctx context.Context, target ops.Target, auditCreation func() error,
+) (migrate.Drift, error) {
+	if f.funcs.lacksRecord {
+		if err := auditCreation(); err != nil {
+			return migrate.Drift{}, err
+		}
+	}
 	return f.funcs.TrackDrift(ctx, target)
 }
 

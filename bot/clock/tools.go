@@ -45,7 +45,7 @@ type ServerReader interface {
 type MigrationTools interface {
 	CheckMergedMigrations(context.Context, ops.Target, migrations.MergeSummary) (migrations.MergedMigrations, error)
 	FindMerge(context.Context, migrations.MergedMigrations) (migrate.Merge, error)
-	TrackDrift(context.Context, ops.Target) (migrate.Drift, error)
+	TrackDrift(ctx context.Context, target ops.Target, auditCreation func() error) (migrate.Drift, error)
 	CanRehearseOnRows(approval.Request) bool
 	NeedsRowRehearsal(context.Context, approval.Request) (bool, error)
 	RehearseOnRows(context.Context, approval.Request) (result answer.Section, isComplete bool)

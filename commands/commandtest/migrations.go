@@ -75,7 +75,9 @@ func (f fakeSession) ReadDrift(context.Context) (migrate.Drift, error) {
 	return f.migrator.Drift, f.migrator.DriftErr
 }
 
-func (f fakeSession) TrackDrift(ctx context.Context) (migrate.Drift, error) { return f.ReadDrift(ctx) }
+func (f fakeSession) TrackDrift(ctx context.Context, _ func() error) (migrate.Drift, error) {
+	return f.ReadDrift(ctx)
+}
 
 func (f fakeSession) ReadFacts(_ context.Context, names []string, steps []lint.ParsedStep) (schema.Facts, error) {
 	f.migrator.FactNames, f.migrator.FactSteps = names, steps

@@ -93,10 +93,10 @@ func describeHowToEndDrift(target ops.Target) answer.Text {
 }
 
 // TrackDrift connects to the database, and records its schema there if that is due.
-func (t Tools) TrackDrift(ctx context.Context, target ops.Target) (migrate.Drift, error) {
+func (t Tools) TrackDrift(ctx context.Context, target ops.Target, auditCreation func() error) (migrate.Drift, error) {
 	session := t.Migrator.NewSession(target.Database)
 	defer session.Close()
-	return session.TrackDrift(ctx)
+	return session.TrackDrift(ctx, auditCreation)
 }
 
 // DescribeDrift also lists the harmless objects of a problem, which may be the new names of dropped ones.

@@ -235,6 +235,7 @@ var eventLabels = map[string]struct {
 	string(approval.EventTakenOver):       {label: "taken over after a crash"},
 	audit.ProcessStarted:                  {label: "started dbbot"},
 	audit.ProcessStopped:                  {label: "stopped dbbot"},
+	audit.SchemaAdded:                     {label: "adding dbbot's own schema"},
 	audit.ClickUnknown:                    {"click refused", ops.Warning},
 	audit.ClickExpired:                    {label: "late click refused"},
 	audit.MessageUndeliverable:            {"message not delivered", ops.Warning},

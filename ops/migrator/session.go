@@ -27,7 +27,8 @@ type Session interface {
 	// ReadDrift finds the changes of the schema outside of migrations.
 	ReadDrift(ctx context.Context) (migrate.Drift, error)
 	// TrackDrift is ReadDrift for background checks, and the only method that writes: it records the schema.
-	TrackDrift(ctx context.Context) (migrate.Drift, error)
+	// It calls auditCreation before it creates dbbot's record.
+	TrackDrift(ctx context.Context, auditCreation func() error) (migrate.Drift, error)
 	// RunReadOnly calls read in a read-only transaction.
 	RunReadOnly(ctx context.Context, read tablerows.TxFunc) (apply.Server, error)
 	Close()
@@ -90,9 +91,9 @@ func (s *session) ReadDrift(ctx context.Context) (drift migrate.Drift, err error
 	return drift, err
 }
 
-func (s *session) TrackDrift(ctx context.Context) (drift migrate.Drift, err error) {
+func (s *session) TrackDrift(ctx context.Context, auditCreation func() error) (drift migrate.Drift, err error) {
 	err = s.use(ctx, func(c *apply.Conn) (err error) {
-		drift, err = c.TrackDrift(ctx)
+		drift, err = c.TrackDrift(ctx, auditCreation)
 		return err
 	})
 	return drift, err

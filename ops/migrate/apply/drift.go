@@ -58,10 +58,22 @@ func (c *Conn) ReadDrift(ctx context.Context) (migrate.Drift, error) {
 }
 
 // TrackDrift is ReadDrift for background checks. If the role may, it also records the drift, and renews a missing or
-// outdated baseline.
-func (c *Conn) TrackDrift(ctx context.Context) (migrate.Drift, error) {
+// outdated baseline. It calls auditCreation before it creates dbbot's record, and creates nothing if that fails.
+func (c *Conn) TrackDrift(ctx context.Context, auditCreation func() error) (migrate.Drift, error) {
 	progress, err := c.readMigrationProgress(ctx)
-	if err != nil || progress.isRunning || !c.prepareRecordTable(ctx, progress.position) {
+	if err != nil || progress.isRunning || c.CheckCanMigrate(ctx) != nil {
+		return c.ReadDrift(ctx)
+	}
+
+	if c.shouldCreateRecord(ctx, progress.position) {
+		if err := auditCreation(); err != nil {
+			return migrate.Drift{}, err
+		}
+		if err := c.createRecord(ctx); err != nil {
+			return c.ReadDrift(ctx)
+		}
+	}
+	if !c.lastTables.canStoreBaseline() {
 		return c.ReadDrift(ctx)
 	}
 
@@ -87,27 +99,34 @@ func (c *Conn) TrackDrift(ctx context.Context) (migrate.Drift, error) {
 	return compared.drift(), nil
 }
 
-// prepareRecordTable reports whether a baseline can be stored, and creates dbbot's record for it. It creates nothing
+// shouldCreateRecord reports whether a background check should create dbbot's record for a baseline. It creates nothing
 // among the application's tables, before the tool's first migration, or if subscribers would miss the new table.
-func (c *Conn) prepareRecordTable(ctx context.Context, position migrate.Position) bool {
+func (c *Conn) shouldCreateRecord(ctx context.Context, position migrate.Position) bool {
 	existing := c.lastTables
-	switch {
-	case c.CheckCanMigrate(ctx) != nil:
-		return false
-	case existing.hasOlderTable:
-		return existing.olderHasAlias
-	case existing.hasTable:
-		return existing.isUsable
-	case !existing.isUsable || position.Version == "" || c.options.CreatesRecordOnlyInRuns:
+	hasRecord := existing.hasOlderTable || existing.hasTable
+	if hasRecord || !existing.isUsable || position.Version == "" || c.options.CreatesRecordOnlyInRuns {
 		return false
 	}
 
+	var isPublished bool
+	err := c.Reader().QueryRow(ctx, "SELECT EXISTS (SELECT FROM pg_publication WHERE puballtables)").Scan(&isPublished)
+	return err == nil && !isPublished
+}
+
+// createRecord does nothing while another session of dbbot changes the database.
+func (c *Conn) createRecord(ctx context.Context) error {
 	var batch pgx.Batch
-	batch.Queue(fmt.Sprintf(`DO $$ BEGIN
-		IF NOT EXISTS (SELECT FROM pg_publication WHERE puballtables) AND pg_try_advisory_xact_lock(%d) THEN %s END IF;
-		END $$`, ops.DatabaseLockKey, c.createRecordTableSQL(existing.recordTables)))
-	c.queueTableSearch(&batch, existing)
-	return c.writeBatch(ctx, &batch) == nil && existing.hasTable
+	batch.Queue(fmt.Sprintf("DO $$ BEGIN IF pg_try_advisory_xact_lock(%d) THEN %s END IF; END $$",
+		ops.DatabaseLockKey, c.createRecordTableSQL(c.lastTables.recordTables)))
+	c.queueTableSearch(&batch, c.lastTables)
+	return c.writeBatch(ctx, &batch)
+}
+
+func (r recordTables) canStoreBaseline() bool {
+	if r.hasOlderTable {
+		return r.olderHasAlias
+	}
+	return r.hasTable && r.isUsable
 }
 
 func (c *Conn) writeBatch(ctx context.Context, batch *pgx.Batch) error {

@@ -32,6 +32,11 @@ func checkDrift(t *testing.T, url string, tool migrate.Tool, check func(*Conn, c
 	return drift
 }
 
+// trackDrift is a background check without an audit log.
+func trackDrift(c *Conn, ctx context.Context) (migrate.Drift, error) {
+	return c.TrackDrift(ctx, func() error { return nil })
+}
+
 // formatDrift marks dropped objects with "-", created ones with "+", and an incomplete comparison with "?".
 func formatDrift(drift migrate.Drift) string {
 	var parts []string
@@ -62,7 +67,7 @@ func expectAroundCheck(t *testing.T, url, sql, wantBefore, wantAfter string) {
 	t.Helper()
 	clustertest.Exec(t, url, sql)
 	before := formatDrift(checkDrift(t, url, migrate.GolangMigrate, (*Conn).ReadDrift))
-	checkDrift(t, url, migrate.GolangMigrate, (*Conn).TrackDrift)
+	checkDrift(t, url, migrate.GolangMigrate, trackDrift)
 	after := formatDrift(checkDrift(t, url, migrate.GolangMigrate, (*Conn).ReadDrift))
 	if before != wantBefore || after != wantAfter {
 		t.Errorf("%s: got %q and then %q, want %q and then %q", sql, before, after, wantBefore, wantAfter)
@@ -100,7 +105,7 @@ func TestConcurrentChecksRecordOneBaselineAndLaterOnesWriteNothing(t *testing.T)
 		clustertest.Exec(t, url, sql)
 		var instances sync.WaitGroup
 		for range 3 {
-			instances.Go(func() { checkDrift(t, url, migrate.GolangMigrate, (*Conn).TrackDrift) })
+			instances.Go(func() { checkDrift(t, url, migrate.GolangMigrate, trackDrift) })
 		}
 		instances.Wait()
 
@@ -126,19 +131,19 @@ func TestDriftCreatesNothingWhereThatCouldDisturb(t *testing.T) {
 		}
 	}
 
-	expectNoRecord("before Prisma", url, migrate.Prisma, (*Conn).TrackDrift)
-	expectNoRecord("before Drizzle", url, migrate.Drizzle, (*Conn).TrackDrift)
+	expectNoRecord("before Prisma", url, migrate.Prisma, trackDrift)
+	expectNoRecord("before Drizzle", url, migrate.Drizzle, trackDrift)
 	clustertest.Exec(t, url, migratedByToolSQL)
 	expectNoRecord("question", url, migrate.GolangMigrate, (*Conn).ReadDrift)
 
 	role, roleURL := clustertest.NewRole(t, url, "reader", "")
 	for _, right := range []string{"SELECT ON schema_migrations", "ALL ON schema_migrations", "CREATE ON SCHEMA public"} {
 		clustertest.Exec(t, url, "GRANT "+right+" TO "+role)
-		expectNoRecord(right, roleURL, migrate.GolangMigrate, (*Conn).TrackDrift)
+		expectNoRecord(right, roleURL, migrate.GolangMigrate, trackDrift)
 	}
 
 	clustertest.Exec(t, url, "CREATE PUBLICATION everything FOR ALL TABLES")
-	expectNoRecord("publication", url, migrate.GolangMigrate, (*Conn).TrackDrift)
+	expectNoRecord("publication", url, migrate.GolangMigrate, trackDrift)
 
 	// A migration puts the record beside the history if the role may not create a schema.
 	f := writeFolder(t, migrate.GolangMigrate, fileContents{"1_a.up.sql": "SELECT 1;", "2_b.up.sql": "CREATE TABLE b ();"})
@@ -200,7 +205,7 @@ func TestCheckThatMayCreateNoTableStillUsesExistingOne(t *testing.T) {
 	clustertest.Exec(t, url, migratedByToolSQL)
 	track := func(c *Conn, ctx context.Context) (migrate.Drift, error) {
 		c.options.CreatesRecordOnlyInRuns = true
-		return c.TrackDrift(ctx)
+		return trackDrift(c, ctx)
 	}
 
 	for range 2 {
@@ -210,7 +215,7 @@ func TestCheckThatMayCreateNoTableStillUsesExistingOne(t *testing.T) {
 		}
 	}
 
-	checkDrift(t, url, migrate.GolangMigrate, (*Conn).TrackDrift)
+	checkDrift(t, url, migrate.GolangMigrate, trackDrift)
 	clustertest.Exec(t, url, "ALTER TABLE orders ADD note text")
 	if got := formatDrift(checkDrift(t, url, migrate.GolangMigrate, track)); got != "+column public.orders.note" {
 		t.Errorf("got %q, want the new column", got)

@@ -96,7 +96,7 @@ var changesBesideJobQueues = map[string]struct{ sql, want string }{
 func settleDrift(t *testing.T, url string, tool migrate.Tool) (result string) {
 	t.Helper()
 	for range requiredQuietChecks {
-		result = formatDrift(checkDrift(t, url, tool, (*Conn).TrackDrift))
+		result = formatDrift(checkDrift(t, url, tool, trackDrift))
 	}
 	return result
 }
@@ -111,7 +111,7 @@ func TestJobQueueMayChangeItsDefinitionsButNotTheAccessToThem(t *testing.T) {
 				t.Parallel()
 				url := clustertest.NewDatabase(t)
 				clustertest.Exec(t, url, jobQueuesSQL)
-				checkDrift(t, url, tool, (*Conn).TrackDrift)
+				checkDrift(t, url, tool, trackDrift)
 				clustertest.Exec(t, url, change.sql)
 
 				if got := formatDrift(checkDrift(t, url, tool, (*Conn).ReadDrift)); got != change.want {

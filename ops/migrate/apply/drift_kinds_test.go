@@ -221,7 +221,7 @@ func expectVerdict(t *testing.T, server hosted.Server, c driftCase) {
 
 	asked, err := conn.ReadDrift(t.Context())
 	testkit.FailOnError(t, err)
-	tracked, err := conn.TrackDrift(t.Context())
+	tracked, err := trackDrift(conn, t.Context())
 	testkit.FailOnError(t, err)
 
 	for _, drift := range []migrate.Drift{asked, tracked} {

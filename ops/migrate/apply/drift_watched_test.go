@@ -73,7 +73,7 @@ func TestOnlyChangesOfAWatchedHistoryAreRecorded(t *testing.T) {
 func expectWatchedChecks(t *testing.T, url string, results ...string) {
 	t.Helper()
 	for i, want := range results {
-		if got := formatDrift(checkDrift(t, url, migrate.NoTool, (*Conn).TrackDrift)); got != want {
+		if got := formatDrift(checkDrift(t, url, migrate.NoTool, trackDrift)); got != want {
 			t.Fatalf("check %d: got %q, want %q", i+1, got, want)
 		}
 	}
