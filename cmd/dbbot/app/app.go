@@ -61,7 +61,7 @@ type App struct {
 	machine     *scratchserver.Machine
 	startedAt   time.Time
 
-	localMigrations *config.Config // in a trial's status: the configuration with the migrations that dbbot has found
+	trial *trial // only for the status of a trial, which also shows the project's migrations
 }
 
 // NewForSlack creates the program as `dbbot serve` runs it.

@@ -34,7 +34,7 @@ func (a AskCommand) Run(ctx context.Context, p *terminal.Process) error {
 		t = newTrial(a, p, question)
 	}
 
-	terminalApp, err := a.newApp(p, t)
+	terminalApp, err := a.newApp(ctx, p, t)
 	if err != nil {
 		return a.reportError(ctx, p, t, err, terminal.ExitCodeOf(err))
 	}
@@ -68,9 +68,9 @@ func (a AskCommand) formatAnswer(view answer.View, t *trial) (string, error) {
 	return view.FormatShortAndDetails(), nil
 }
 
-func (a AskCommand) newApp(p *terminal.Process, t *trial) (*App, error) {
+func (a AskCommand) newApp(ctx context.Context, p *terminal.Process, t *trial) (*App, error) {
 	if t != nil {
-		return t.newApp()
+		return t.newApp(ctx)
 	}
 
 	cfg, err := config.Load(a.Config, p.Env, config.Need{})

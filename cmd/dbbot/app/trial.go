@@ -27,6 +27,7 @@ type trial struct {
 
 	findFolders func() ([]migrate.Folder, error) // searches only once
 	commandPath string                           // set by newApp; empty if dbbot does not understand the question
+	folder      migrate.Folder                   // set by newApp for a question about migrations
 }
 
 func newTrial(flags AskCommand, p *terminal.Process, question string) *trial {
@@ -39,12 +40,14 @@ var migrationQuestions = []string{
 	command.MigrateStatusInfo.Path, command.MigratePlanInfo.Path, command.MigrateHistoryInfo.Path,
 }
 
-// newApp connects to nothing.
-func (t *trial) newApp() (*App, error) {
+func (t *trial) isAboutMigrations() bool { return slices.Contains(migrationQuestions, t.commandPath) }
+
+// newApp connects to the database only if it needs its help to choose the migrations.
+func (t *trial) newApp(ctx context.Context) (*App, error) {
 	address, err := t.chooseAddress()
 	t.commandPath = t.findCommandPath(config.SuggestDatabaseName(address.URL))
-	isAboutMigrations := slices.Contains(migrationQuestions, t.commandPath)
-	if isAboutMigrations && t.usesOtherTool() { // then no address helps
+	isAboutMigrations := t.isAboutMigrations()
+	if isAboutMigrations && (t.usesNamedOtherTool() || err != nil && t.usesOtherTool()) { // then no address helps
 		_, err = t.findOnlyFolder()
 	}
 	if err != nil {
@@ -60,16 +63,14 @@ func (t *trial) newApp() (*App, error) {
 		return nil, err
 	}
 	if isAboutMigrations {
-		return t.newAppWithMigrations(cfg)
+		return t.newAppWithMigrations(ctx, cfg)
 	}
 
 	// The verdicts of other questions do not depend on the current folder, because scripts rely on their exit codes.
 	a, err := newQuietTerminalApp(cfg, t.process)
 	mayBeInProject := address.File != "" || project.IsInCheckout()
 	if err == nil && t.commandPath == command.StatusInfo.Path && mayBeInProject {
-		if folder, err := t.findOnlyFolder(); err == nil {
-			a.localMigrations = new(t.withMigrations(cfg, folder))
-		}
+		a.trial = t
 	}
 	return a, err
 }
@@ -94,14 +95,21 @@ func (t *trial) usesOtherTool() bool {
 	return isOtherTool
 }
 
-func (t *trial) newAppWithMigrations(cfg config.Config) (*App, error) {
-	folder, err := t.findOnlyFolder()
+func (t *trial) usesNamedOtherTool() bool {
+	_, err := t.findFolders()
+	otherTool, _ := errors.AsType[migrate.OtherToolError](err)
+	return otherTool.IsNamed
+}
+
+func (t *trial) newAppWithMigrations(ctx context.Context, cfg config.Config) (*App, error) {
+	folder, explanation, err := t.chooseFolder(ctx, cfg)
 	if err != nil {
 		return nil, err
 	}
 
+	t.folder = folder
 	fmt.Fprintf(t.process.Stderr, "It reads the migrations in %s, and writes nothing to the server.\n%s\n",
-		ops.PrintableName(folder.Dir), t.describeSkippedFolders(folder))
+		ops.PrintableName(folder.Dir), explanation)
 	return newQuietTerminalApp(t.withMigrations(cfg, folder), t.process)
 }
 
@@ -129,8 +137,6 @@ func (t *trial) withMigrations(cfg config.Config, folder migrate.Folder) config.
 
 func (t *trial) findOnlyFolder() (none migrate.Folder, _ error) {
 	folders, err := t.findFolders()
-	folders = preferStandardFolder(folders)
-	dirs := ops.Map(folders, func(folder migrate.Folder) string { return folder.Dir })
 	explained, _ := errors.AsType[*ops.Error](err)
 
 	switch {
@@ -142,20 +148,24 @@ func (t *trial) findOnlyFolder() (none migrate.Folder, _ error) {
 	case len(folders) == 0:
 		return none, terminal.NewUsageError("This project has no migrations, and no "+config.DefaultFile+".",
 			"Run the command in your application's folder.")
-	case len(folders) > 1:
-		message := "There are several folders with migrations: " + ops.JoinNames(dirs, len(dirs)) + "."
-		return none, terminal.NewUsageError(message, "Run the command in one of them.")
 	}
-	return folders[0], nil
+	return selectOnlyFolder(folders)
 }
 
 // describeLocalMigrations returns "" except in the status of a trial.
 func (a *App) describeLocalMigrations(ctx context.Context) (state string, cannotRun bool) {
-	if a.localMigrations == nil {
+	if a.trial == nil {
+		return "", false
+	}
+	if folders, _ := a.trial.findFolders(); len(folders) == 0 { // only questions about migrations report the error
+		return "", false
+	}
+	folder, _, err := a.trial.chooseFolder(ctx, a.config)
+	if err != nil {
 		return "", false
 	}
 
-	cfg := *a.localMigrations
+	cfg := a.trial.withMigrations(a.config, folder)
 	tools := migrations.Tools{
 		Databases: newDatabases(cfg), Migrator: services.NewMigrations(cfg, a.rehearser, a.Backups, a.State.ShowOnCard),
 	}

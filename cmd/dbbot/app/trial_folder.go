@@ -13,6 +13,20 @@ import (
 // standardFolders are the places where tools write their migrations by default. The most specific come first.
 var standardFolders = []string{"prisma/migrations", "supabase/migrations", "drizzle", "db/migrations", "migrations"}
 
+// selectOnlyFolder takes at least one folder.
+func selectOnlyFolder(folders []migrate.Folder) (migrate.Folder, error) {
+	folders = preferStandardFolder(folders)
+	if len(folders) > 1 {
+		message := "There are several folders with migrations: " + joinFolderNames(folders) + "."
+		return migrate.Folder{}, terminal.NewUsageError(message, "Run the command in one of them.")
+	}
+	return folders[0], nil
+}
+
+func joinFolderNames(folders []migrate.Folder) string {
+	return ops.JoinNames(ops.Map(folders, func(folder migrate.Folder) string { return folder.Dir }), len(folders))
+}
+
 // preferStandardFolder returns only the standard folder if all other folders may be its copies, and otherwise all.
 func preferStandardFolder(folders []migrate.Folder) []migrate.Folder {
 	for _, folder := range folders {
@@ -55,7 +69,6 @@ func (t *trial) describeSkippedFolders(chosen migrate.Folder) string {
 	}
 
 	skipped := ops.Filter(folders, func(folder migrate.Folder) bool { return folder.Dir != chosen.Dir })
-	dirs := ops.Map(skipped, func(folder migrate.Folder) string { return folder.Dir })
 	return "dbbot prefers the standard folder " + ops.PrintableName(chosen.Dir) + " to " +
-		ops.JoinNames(dirs, len(dirs)) + ". To use another folder, run the command in it.\n"
+		joinFolderNames(skipped) + ". To use another folder, run the command in it.\n"
 }

@@ -73,24 +73,23 @@ func (t *trial) printAfterError(ctx context.Context, err error) {
 			"To see how the database is doing, run: dbbot ask status",
 			"To set up the status, backups and queries in Slack, run: dbbot init"))
 	case errors.Is(err, migrate.ErrNothingPending):
-		t.printNewestFiles(ctx, "Nothing is pending.",
+		t.printNewestFiles(ctx, t.folder, "Nothing is pending.",
 			"Write a migration, and run this again before you apply it.", initStep)
 	case errors.Is(err, errNoAddress) && t.commandPath == command.MigratePlanInfo.Path:
-		if folder, err := t.findOnlyFolder(); err == nil {
-			fmt.Fprint(t.process.Stderr, t.describeSkippedFolders(folder))
+		folder, err := t.findOnlyFolder()
+		if err != nil {
+			terminal.PrintError(t.process.Stderr, err)
+			return
 		}
-		t.printNewestFiles(ctx, "There is no plan without a database.",
+
+		fmt.Fprint(t.process.Stderr, t.describeSkippedFolders(folder))
+		t.printNewestFiles(ctx, folder, "There is no plan without a database.",
 			"Set DATABASE_URL and run this again. dbbot then knows what is pending, and how large the tables are.")
 	}
 }
 
 // printNewestFiles shows what the linter finds. reason says why there is no plan.
-func (t *trial) printNewestFiles(ctx context.Context, reason string, nextSteps ...string) {
-	folder, err := t.findOnlyFolder()
-	if err != nil {
-		terminal.PrintError(t.process.Stderr, err)
-		return
-	}
+func (t *trial) printNewestFiles(ctx context.Context, folder migrate.Folder, reason string, nextSteps ...string) {
 	set, err := folder.Load()
 	if err != nil {
 		terminal.PrintError(t.process.Stderr, err)
