@@ -128,7 +128,8 @@ func (t *tick) checkDrift(ctx context.Context, target ops.Target, check driftChe
 	check.SkippedTicks = 0
 	check.IncompleteCount++
 
-	drift, err := t.Migrations.TrackDrift(ctx, target, func() error { return t.auditRecordCreation(ctx, target, &check) })
+	auditCreation := func() error { return t.auditRecordCreation(ctx, target, &check) }
+	drift, err := t.Migrations.TrackDrift(ctx, target, auditCreation)
 	if connect.IsLockTimeout(err) { // usually a migration; a lock that lasts has its own alarm
 		return check, nil
 	}

@@ -43,7 +43,8 @@ func (bc *backupCheck) describeWatchedMigrationAfter(ctx context.Context, kept b
 
 	change, isFound := record.FindLastChange(kept.Started, later[len(later)-1].Started)
 	hasDroppedTable := slices.ContainsFunc(kept.ListOpenLosses(), func(t backup.LostTable) bool { return t.IsDropped })
-	if !isFound || !hasDroppedTable && change.Kind != watched.Replaced {
+	mayExplainLoss := hasDroppedTable || change.Kind == watched.Replaced
+	if !isFound || !mayExplainLoss {
 		return ""
 	}
 	return "Possible cause: " + change.DescribeWithTime() + "."

@@ -47,7 +47,7 @@ func (t *trial) newApp(ctx context.Context) (*App, error) {
 	address, err := t.chooseAddress()
 	t.commandPath = t.findCommandPath(config.SuggestDatabaseName(address.URL))
 	isAboutMigrations := t.isAboutMigrations()
-	if isAboutMigrations && (t.usesNamedOtherTool() || err != nil && t.usesOtherTool()) { // then no address helps
+	if isAboutMigrations && t.usesOtherTool() && (err != nil || t.usesNamedOtherTool()) { // then no address helps
 		_, err = t.findOnlyFolder()
 	}
 	if err != nil {

@@ -147,7 +147,8 @@ func (t *trial) adoptRenamedHistory(
 	}
 
 	folder.Table = comparison.renamedTable
-	return folder, finding + ", so dbbot reads the history in " + table + ". To use another table, " + setting + "\n", nil
+	explanation = finding + ", so dbbot reads the history in " + table + ". To use another table, " + setting + "\n"
+	return folder, explanation, nil
 }
 
 // listUsedHistories returns the history tables of all known tools, except the empty ones.

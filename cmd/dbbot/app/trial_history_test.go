@@ -17,6 +17,8 @@ const (
 	usedDjangoSQL = "CREATE TABLE django_migrations AS SELECT 'shop' AS app, '0001_initial' AS name;"
 	usedKnexSQL   = "CREATE TABLE knex_migrations AS SELECT '1.js' AS name, 1 AS batch;"
 	usedGolangSQL = "CREATE TABLE schema_migrations AS SELECT 1::bigint AS version, false AS dirty;"
+
+	renamedDbmateSQL = "CREATE TABLE applied AS SELECT '1'::varchar AS version"
 )
 
 func createGooseHistorySQL(table, versions string) string {
@@ -25,13 +27,17 @@ func createGooseHistorySQL(table, versions string) string {
 		INSERT INTO ` + table + " (version_id, is_applied) SELECT unnest(ARRAY[0, " + versions + "]), true;"
 }
 
+var movedGooseSQL = "CREATE SCHEMA meta;" + createGooseHistorySQL("meta.versions", "1")
+
 var (
-	gooseProject = map[string]string{"db/00001_a.sql": gooseFile, "db/00002_b.sql": gooseFile}
-	twoProjects  = map[string]string{
+	dbmateProject = map[string]string{"db/migrations/1_a.sql": dbmateFile}
+	gooseProject  = map[string]string{"db/00001_a.sql": gooseFile, "db/00002_b.sql": gooseFile}
+	twoProjects   = map[string]string{
 		"api/db/00001_a.sql":           gooseFile,
 		"api/db/00002_b.sql":           gooseFile,
 		"search/migrations/1_a.up.sql": "SELECT 1;",
 	}
+	sharedTableProjects = map[string]string{"a/db/1_a.sql": dbmateFile, "b/migrations/1_a.up.sql": "SELECT 1;"}
 )
 
 var trialsWithHistories = []struct {
@@ -52,23 +58,13 @@ var trialsWithHistories = []struct {
 	{"first folder", createGooseHistorySQL("goose_db_version", "1"), twoProjects, 1, "has the migrations of api/db"},
 	{"second folder", usedGolangSQL, twoProjects, 0, "has the migrations of search/migrations"},
 	{"both folders", usedGolangSQL + createGooseHistorySQL("goose_db_version", "1"), twoProjects, 2, "several folders"},
-	{
-		"folders whose tools share a table's name", usedGolangSQL,
-		map[string]string{"a/db/migrations/1_a.sql": dbmateFile, "b/migrations/1_a.up.sql": "SELECT 1;"},
-		0, "has the migrations of b/migrations",
-	},
+	{"tools with the same table", usedGolangSQL, sharedTableProjects, 0, "has the migrations of b/migrations"},
 
 	{"renamed history", createGooseHistorySQL("versions", "1, 2"), gooseProject, 0, "history in public.versions"},
 	{"renamed history, two folders", createGooseHistorySQL("versions", "1"), twoProjects, 1, "1 migration is pending"},
-	{
-		"renamed history in another schema", "CREATE SCHEMA meta;" + createGooseHistorySQL("meta.versions", "1"),
-		gooseProject, 1, "history in meta.versions",
-	},
+	{"renamed history in another schema", movedGooseSQL, gooseProject, 1, "history in meta.versions"},
 	{"history of another application", createGooseHistorySQL("versions", "77"), gooseProject, 2, "set GOOSE_TABLE="},
-	{
-		"renamed history of dbmate", "CREATE TABLE applied AS SELECT '1'::varchar AS version",
-		map[string]string{"db/migrations/1_a.sql": dbmateFile}, 0, "history in public.applied",
-	},
+	{"renamed history of dbmate", renamedDbmateSQL, dbmateProject, 0, "history in public.applied"},
 }
 
 func enterProjectWithDatabase(t *testing.T, sql string, files map[string]string) {

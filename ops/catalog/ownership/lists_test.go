@@ -16,7 +16,8 @@ var (
 	namesOfHistories = append([]string{supabaseHistorySchema, Prisma8CandidateSchema}, defaultHistoryNames...)
 	namesOfSchemas   = []string{
 		AuthSchema, StorageSchema, realtimeSchema, ExtensionsSchema, VaultSchema, QueueSchema, CronSchema, RecordSchema,
-		LogSchema, "graphql", "graphql_public", "pgsodium", "supabase_functions", "neon_auth", "pgboss", "graphile_worker",
+		LogSchema, "graphql", "graphql_public", "pgsodium", "supabase_functions", "neon_auth",
+		"pgboss", "graphile_worker",
 	}
 )
 

@@ -17,7 +17,7 @@ func TestInstallHintNamesPackageOfTheSystem(t *testing.T) {
 		{"linux", Obstacle{MissingExtension: "timescaledb"}, ""},
 		{"darwin", Obstacle{Major: 16, IsServerMissing: true}, "Homebrew, the package is postgresql@16."},
 		{"darwin", Obstacle{Major: 17, MissingExtension: "vector"}, "Homebrew, the package is pgvector."},
-		{"darwin", Obstacle{Major: 19, MissingExtension: "vector"}, "If brew info pgvector does not list postgresql@19"},
+		{"darwin", Obstacle{Major: 19, MissingExtension: "vector"}, "brew info pgvector does not list postgresql@19"},
 		{"darwin", Obstacle{Major: 16, MissingExtension: "vector"}, "Homebrew's pgvector is not for PostgreSQL 16."},
 		{"darwin", Obstacle{Major: 15, MissingExtension: "postgis"}, "Homebrew's postgis is not for PostgreSQL 15."},
 		{"darwin", Obstacle{Major: 18, MissingExtension: "postgis"}, "Homebrew, the package is postgis."},
