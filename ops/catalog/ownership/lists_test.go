@@ -18,6 +18,7 @@ var (
 	namesOfSchemas   = []string{
 		AuthSchema, StorageSchema, realtimeSchema, ExtensionsSchema, VaultSchema, QueueSchema, CronSchema, RecordSchema,
 		LogSchema, "graphql", "graphql_public", "pgsodium", "supabase_functions", "neon_auth",
+		"pgboss", "graphile_worker",
 	}
 )
 

@@ -58,10 +58,22 @@ func (c *Conn) ReadDrift(ctx context.Context) (migrate.Drift, error) {
 }
 
 // TrackDrift is ReadDrift for background checks. If the role may, it also records the drift, and renews a missing or
-// outdated baseline.
-func (c *Conn) TrackDrift(ctx context.Context) (migrate.Drift, error) {
+// outdated baseline. It calls auditCreation before it creates dbbot's record, and creates nothing if that fails.
+func (c *Conn) TrackDrift(ctx context.Context, auditCreation func() error) (migrate.Drift, error) {
 	progress, err := c.readMigrationProgress(ctx)
-	if err != nil || progress.isRunning || !c.prepareRecordTable(ctx, progress.position) {
+	if err != nil || progress.isRunning || c.CheckCanMigrate(ctx) != nil {
+		return c.ReadDrift(ctx)
+	}
+
+	if c.shouldCreateRecord(ctx, progress.position) {
+		if err := auditCreation(); err != nil {
+			return migrate.Drift{}, err
+		}
+		if err := c.createRecord(ctx); err != nil {
+			return c.ReadDrift(ctx)
+		}
+	}
+	if !c.lastTables.canStoreBaseline() {
 		return c.ReadDrift(ctx)
 	}
 
@@ -74,7 +86,7 @@ func (c *Conn) TrackDrift(ctx context.Context) (migrate.Drift, error) {
 
 	isSettled := !compared.isUnfinished && compared.Position == progress.position
 	isCurrent := compared.uncomparedReason == "" && maps.Equal(stored.Reported, compared.Reported) &&
-		len(stored.Suspected) == 0 && !slices.ContainsFunc(compared.listKeys(), compared.isImpliedByOther)
+		len(stored.Suspected) == 0 && !slices.ContainsFunc(compared.listKeys(), compared.needsNoReport)
 	if !isSettled || isCurrent {
 		return compared.drift(), nil
 	}
@@ -87,27 +99,34 @@ func (c *Conn) TrackDrift(ctx context.Context) (migrate.Drift, error) {
 	return compared.drift(), nil
 }
 
-// prepareRecordTable reports whether a baseline can be stored, and creates dbbot's record for it. It creates nothing
+// shouldCreateRecord reports whether a background check should create dbbot's record for a baseline. It creates nothing
 // among the application's tables, before the tool's first migration, or if subscribers would miss the new table.
-func (c *Conn) prepareRecordTable(ctx context.Context, position migrate.Position) bool {
+func (c *Conn) shouldCreateRecord(ctx context.Context, position migrate.Position) bool {
 	existing := c.lastTables
-	switch {
-	case c.CheckCanMigrate(ctx) != nil:
-		return false
-	case existing.hasOlderTable:
-		return existing.olderHasAlias
-	case existing.hasTable:
-		return existing.isUsable
-	case !existing.isUsable || position.Version == "" || c.options.CreatesRecordOnlyInRuns:
+	hasRecord := existing.hasOlderTable || existing.hasTable
+	if hasRecord || !existing.isUsable || position.Version == "" || c.options.CreatesRecordOnlyInRuns {
 		return false
 	}
 
+	var isPublished bool
+	err := c.Reader().QueryRow(ctx, "SELECT EXISTS (SELECT FROM pg_publication WHERE puballtables)").Scan(&isPublished)
+	return err == nil && !isPublished
+}
+
+// createRecord does nothing while another session of dbbot changes the database.
+func (c *Conn) createRecord(ctx context.Context) error {
 	var batch pgx.Batch
-	batch.Queue(fmt.Sprintf(`DO $$ BEGIN
-		IF NOT EXISTS (SELECT FROM pg_publication WHERE puballtables) AND pg_try_advisory_xact_lock(%d) THEN %s END IF;
-		END $$`, ops.DatabaseLockKey, c.createRecordTableSQL(existing.recordTables)))
-	c.queueTableSearch(&batch, existing)
-	return c.writeBatch(ctx, &batch) == nil && existing.hasTable
+	batch.Queue(fmt.Sprintf("DO $$ BEGIN IF pg_try_advisory_xact_lock(%d) THEN %s END IF; END $$",
+		ops.DatabaseLockKey, c.createRecordTableSQL(c.lastTables.recordTables)))
+	c.queueTableSearch(&batch, c.lastTables)
+	return c.writeBatch(ctx, &batch)
+}
+
+func (r recordTables) canStoreBaseline() bool {
+	if r.hasOlderTable {
+		return r.olderHasAlias
+	}
+	return r.hasTable && r.isUsable
 }
 
 func (c *Conn) writeBatch(ctx context.Context, batch *pgx.Batch) error {
@@ -232,7 +251,7 @@ func (c *Conn) selectDrift(ctx context.Context, compared *comparison) error {
 func (c *comparison) countsAsDrift(key string, isDrift func(key string) bool, canCompareAccess bool) bool {
 	o := c.findObject(key)
 	switch {
-	case c.isImpliedByOther(key):
+	case c.needsNoReport(key):
 		return false
 	case canCompareAccess || !o.IsAboutAccess():
 		return isDrift(key)
@@ -242,9 +261,10 @@ func (c *comparison) countsAsDrift(key string, isDrift func(key string) bool, ca
 	return c.isAsReported(key) || c.isCreatedOrDropped(parent) && isDrift(parent)
 }
 
-// isImpliedByOther is true, for example, for the owner of a new table. The next baseline gets it without a report.
-func (c *comparison) isImpliedByOther(key string) bool {
-	return c.findObject(key).IsImplied && c.isCreatedOrDropped(key)
+// needsNoReport is true, for example, for the owner of a new table. The next baseline gets such a difference.
+func (c *comparison) needsNoReport(key string) bool {
+	isImpliedByOther := c.findObject(key).IsImplied && c.isCreatedOrDropped(key)
+	return isImpliedByOther || snapshot.IsUpgradeOfJobQueue(c.recorded, c.present, key)
 }
 
 // findObject returns the present object, or the recorded one if it was dropped.
