@@ -58,7 +58,7 @@ func (ag alarmGroup) texts() problem.Definition {
 	if ag[0].Topic == problem.LoginTopic && ag[0].Kind != problem.BackupNotStarted {
 		texts.Headline, texts.PluralHeadline, texts.Past = "dbbot cannot log in to %s", "", "dbbot could not log in"
 	}
-	if ag[0].Topic == problem.LostRowsTopic {
+	if ag[0].Topic == problem.LostRowsTopic || ag[0].Topic == problem.UnorderedMigrationTopic {
 		texts.Headline, texts.PluralHeadline, texts.Past = "Data of %s may be lost", "", "Data was missing"
 	}
 	return texts
@@ -142,7 +142,7 @@ func (ag alarmGroup) recoveredAt() time.Time {
 }
 
 func (ag alarmGroup) severity() ops.Severity {
-	return ag[0].Kind.Severity()
+	return slices.Max(ops.Map(ag, alarm.Alarm.Severity))
 }
 
 func (ag alarmGroup) questionButtons() []answer.Button {

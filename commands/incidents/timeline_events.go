@@ -67,7 +67,7 @@ func (t timelineData) collectEvents() (events []releases.TimelineEvent) {
 			if alert.Database != t.Target.Database {
 				continue
 			}
-			severity, suffix := alert.Kind.Severity(), ""
+			severity, suffix := alert.Severity(), ""
 			if alert.GoodSince != nil {
 				severity, suffix = ops.NoSeverity, " It is OK again."
 			}

@@ -28,7 +28,7 @@ func (t timelineData) buildShortAnswer(asker command.Asker, severity ops.Severit
 	})...)
 	for _, p := range t.OpenProblems {
 		if !t.isAmongEvents(p, latest) {
-			short.AddParagraph(p.Kind.Severity(), answer.Textf("Still open: %v", problems.Describe(p).FullText()))
+			short.AddParagraph(p.Severity(), answer.Textf("Still open: %v", problems.Describe(p).FullText()))
 		}
 	}
 	short.AddParagraph(ops.Unknown, answer.NonEmptyLines(t.unreadNotes...)...)

@@ -37,14 +37,16 @@ func (t Tools) describeWipe(ctx context.Context, database string, wipe loss.Wipe
 	if change, isFound := t.findWatchedMigration(ctx, database, wipe.LastGoodAt); isFound {
 		facts = append(facts, "Likely cause: "+change.DescribeWithTime())
 	}
-	if wipe.UnorderedTool != "" {
-		facts = append(facts, "The history of "+wipe.UnorderedTool+" does not say whether it went forwards or backwards")
-	}
 
 	p.Summary = strings.Join(facts, ". ")
 	p.Since = wipe.LastGoodAt
 	p.EmptiedTables = ops.Map(wipe.Tables, func(table loss.Table) string { return table.Name })
 	p.Fix = "Stop what deleted the data, such as tests with this address. Then restore it."
+	if wipe.UnorderedTool != "" {
+		p.Topic = problem.UnorderedMigrationTopic
+		p.Fix = "The history of " + wipe.UnorderedTool + " does not say whether it went forwards or backwards. " +
+			"If your release has dropped these tables, an approver can close this alarm. Otherwise restore them."
+	}
 
 	settings := t.Databases[database]
 	if settings.Backups == nil && settings.Provider == nil {

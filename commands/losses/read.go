@@ -71,9 +71,9 @@ func findCompleteState(value any) *toolhistory.State {
 	return &state
 }
 
-// readWatchedHistories returns nil if it cannot read all of them.
+// readWatchedHistories reads more than a status does. It returns nil if it cannot read all of them.
 func (t Tools) readWatchedHistories(ctx context.Context, database string) *toolhistory.State {
-	var source history.AllTools
+	source := history.AllTools{ReadsEarlierSums: true}
 	var answer postgres.Reading[json.RawMessage]
 	header := t.Server.RunQueries(ctx, database, postgres.HistoryQueryInto(source, &answer))
 	if cmp.Or(header.Down, answer.Fault) != nil {

@@ -58,7 +58,7 @@ func matchFindings(ids []string) func(command.Item) bool {
 // Describe says what is wrong, what follows from it, since when, and what to do next.
 func Describe(p problem.Problem) command.Item {
 	item := command.Item{
-		Kind: p.Kind, Topic: findSection(p), Severity: p.Kind.Severity(),
+		Kind: p.Kind, Topic: findSection(p), Severity: p.Severity(),
 		Title: formatTitle(p), TitleIsNeeded: true,
 		Headline: describeFacts(p),
 		Advice:   append(answer.NonEmptyTexts(answer.StoredText(p.Fix)), p.Steps...),
@@ -85,6 +85,9 @@ func formatTitle(p problem.Problem) string {
 	database := answer.ShortName(p.Database)
 	if p.Kind == problem.BackupUnusual { // its summary begins with its headline
 		return "The backups of " + database + " need attention"
+	}
+	if p.Topic == problem.UnorderedMigrationTopic {
+		return "Data of " + database + " may be lost"
 	}
 	return cmp.Or(p.Title, p.Task.Consequence, fmt.Sprintf(p.Kind.Definition().Headline, database))
 }

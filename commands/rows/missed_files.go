@@ -100,16 +100,18 @@ const unknownMigrationsText = "Migrations since the copy were not checked, becau
 func (r restoreCard) missedFilesSection() *answer.Section {
 	lines := ops.Map(r.MissedFiles, describeMissedFile)
 	lines = append(lines, describeOtherMigrations(r.later.others)...)
-	if len(r.later.others) > 0 {
-		lines = append(lines, answer.PlainText("dbbot does not read these files, so it cannot tell what they change."))
-	}
 	if len(lines) > 0 {
 		advice := answer.PlainText("Correct the rows afterwards, if they need it.")
 		if len(r.plan.Columns) == 0 && r.plan.Assignments == "" {
 			line := r.plan.formatLineWithAssignments([]string{"<table>.<column> = <SQL>"})
 			advice = answer.Textf("To give them other values: %v", answer.LiteralSpan(line))
 		}
-		lines = append(lines, answer.Textf("dbbot does not repeat that for them. %v", advice))
+
+		limit := "dbbot does not repeat that for them."
+		if len(r.MissedFiles) == 0 {
+			limit = "dbbot does not read that tool's files, so check what they changed."
+		}
+		lines = append(lines, answer.Textf("%s %v", limit, advice))
 	}
 
 	lines = append(lines, answer.NonEmptyTexts(command.DescribeUnreadHistories(r.later.unread))...)

@@ -39,7 +39,7 @@ func (c Contents) missesHistory(now Reading) bool {
 func (c Contents) rememberHistory(now Reading) Contents {
 	c.HistoryGoodAt = now.At
 	if now.Watched != nil {
-		c.Watched = *now.Watched
+		c.Watched = now.Watched.WithoutEarlierSums()
 	} else {
 		c.Position = now.History.Position()
 	}
@@ -73,10 +73,18 @@ func (c Contents) findMigrationForwards(now Reading) (tool string, isFound bool)
 	return events[0].Tool, true
 }
 
-// findUnorderedTool returns a tool that has migrated in an unknown direction, or "".
-func (c Contents) findUnorderedTool(now Reading) string {
-	event, _ := ops.Find(c.listEvents(now), func(e toolhistory.Event) bool {
-		return e.Direction == toolhistory.Unordered
-	})
+// findUnorderedTool returns a tool whose migration would explain the whole loss, if it was known to go forwards.
+func (c Contents) findUnorderedTool(now Reading, wipe Wipe) string {
+	stillExists := func(table Table) bool {
+		_, exists := now.findEstimate(table)
+		return exists
+	}
+	isWorse := func(e toolhistory.Event) bool { return e.IsReplaced || e.Direction == toolhistory.Backwards }
+	events := c.listEvents(now)
+	if slices.ContainsFunc(wipe.Tables, stillExists) || slices.ContainsFunc(events, isWorse) {
+		return ""
+	}
+
+	event, _ := ops.Find(events, func(e toolhistory.Event) bool { return e.Direction == toolhistory.Unordered })
 	return event.Tool
 }

@@ -50,17 +50,18 @@ func TestOnlyAMigrationForwardsExplainsDroppedTables(t *testing.T) {
 		earlier, later Reading
 		want           string
 	}{
-		"forwards":           {django, gone.withWatched("Django", 1, "a", "b", "c"), "notice"},
-		"one table":          {django, newReading(40_000).withWatched("Django", 1, "a", "b", "c"), "notice"},
-		"no table":           {django, full.withWatched("Django", 1, "a", "b", "c"), "nothing"},
-		"by hand":            {django, gone.withWatched("Django", 1, "a", "b"), "alarm"},
-		"backwards":          {django, gone.withWatched("Django", 1, "a"), "alarm"},
-		"all backwards":      {django, gone.withWatched("Django", 1), "alarm"},
-		"reset":              {django, gone.withWatched("Django", 2, "a", "b", "c"), "alarm"},
-		"emptied":            {django, newReading(0, 0).withWatched("Django", 1, "a", "b", "c"), "alarm"},
-		"unknown direction":  {alembic, gone.withWatched("Alembic", 1, "0c"), "alarm with a doubt"},
-		"run tool forwards":  {full.withOnlyVersion("9"), gone.withOnlyVersion("10"), "nothing"},
-		"run tool backwards": {full.withOnlyVersion("10"), gone.withOnlyVersion("9"), "alarm"},
+		"forwards":             {django, gone.withWatched("Django", 1, "a", "b", "c"), "notice"},
+		"one table":            {django, newReading(40_000).withWatched("Django", 1, "a", "b", "c"), "notice"},
+		"no table":             {django, full.withWatched("Django", 1, "a", "b", "c"), "nothing"},
+		"by hand":              {django, gone.withWatched("Django", 1, "a", "b"), "alarm"},
+		"backwards":            {django, gone.withWatched("Django", 1, "a"), "alarm"},
+		"all backwards":        {django, gone.withWatched("Django", 1), "alarm"},
+		"reset":                {django, gone.withWatched("Django", 2, "a", "b", "c"), "alarm"},
+		"emptied":              {django, newReading(0, 0).withWatched("Django", 1, "a", "b", "c"), "alarm"},
+		"unknown direction":    {alembic, gone.withWatched("Alembic", 1, "0c"), "alarm with a doubt"},
+		"unknown, and emptied": {alembic, newReading(0, 0).withWatched("Alembic", 1, "0c"), "alarm"},
+		"run tool forwards":    {full.withOnlyVersion("9"), gone.withOnlyVersion("10"), "nothing"},
+		"run tool backwards":   {full.withOnlyVersion("10"), gone.withOnlyVersion("9"), "alarm"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if got := formatOutcome(compareEachMinute(tt.earlier, tt.later)); got != tt.want {

@@ -47,7 +47,7 @@ type Wipe struct {
 	HasLostHistory bool      `json:"has_lost_history,omitempty"`
 	Tables         []Table   `json:"tables,omitempty"` // the largest first
 
-	// UnorderedTool has migrated at the same time, and its history does not say whether it went backwards.
+	// UnorderedTool has migrated while the tables were dropped, and its history does not say whether it went backwards.
 	UnorderedTool string `json:"unordered_tool,omitempty"`
 }
 
@@ -108,7 +108,7 @@ func (c Contents) Compare(now Reading) Contents {
 	c = c.forgetExplained(now)
 	if wipe := c.findWipe(now); wipe != nil {
 		wipe.FoundAt = now.At
-		wipe.UnorderedTool = c.findUnorderedTool(now)
+		wipe.UnorderedTool = c.findUnorderedTool(now, *wipe)
 		c = c.withWipes(append(c.ListWipes(), *wipe))
 		c.Tables = c.listWatchedTables()
 	}

@@ -70,6 +70,8 @@ const (
 	NewSessionsTopic = "new_sessions"
 	// LostRowsTopic means that a backup is kept because newer ones lack its data.
 	LostRowsTopic = "lost_rows"
+	// UnorderedMigrationTopic means that a migration has dropped tables, and may have gone forwards or backwards.
+	UnorderedMigrationTopic = "unordered_migration"
 	// UnexplainedTopic means that no release or migration explains a failing application.
 	UnexplainedTopic = "unexplained"
 )
@@ -79,6 +81,14 @@ const MaxNamedLostTables = 15
 
 // IsOpen reports whether the check has found something wrong.
 func (p Problem) IsOpen() bool { return p.Summary != "" }
+
+// Severity is that of the kind, unless the problem may be an ordinary release.
+func (p Problem) Severity() ops.Severity {
+	if p.Topic == UnorderedMigrationTopic {
+		return ops.Warning
+	}
+	return p.Kind.Severity()
+}
 
 // IsSame reports whether both are about the same problem, whether it is open or not.
 func (p Problem) IsSame(other Problem) bool {

@@ -1,5 +1,7 @@
 package toolhistory
 
+import "slices"
+
 // Event is a change between two readings of one live database.
 type Event struct {
 	Tool      string
@@ -24,6 +26,8 @@ func (s State) ListEventsSince(earlier State) (events []Event) {
 		case !exists || table.OID != old.OID:
 			events = append(events, Event{Tool: old.Tool, IsReplaced: true})
 		case table.IsUnread() || old.IsUnread():
+		case table.hasLostRowsOf(old):
+			events = append(events, Event{Tool: table.Tool, Direction: Backwards})
 		case directions[table.Name] != "":
 			events = append(events, Event{Tool: table.Tool, Direction: directions[table.Name]})
 		case table.Rows.Sum != old.Rows.Sum:
@@ -38,6 +42,14 @@ func (s State) ListEventsSince(earlier State) (events []Event) {
 		}
 	}
 	return events
+}
+
+// hasLostRowsOf notices a rollback that later migrations hide in the number of rows. It needs EarlierSums.
+func (t Table) hasLostRowsOf(old Table) bool {
+	if t.StoresOnlyVersion() || t.Rows.EarlierSums == nil || old.Rows.Count == 0 {
+		return false
+	}
+	return !slices.Contains(t.Rows.EarlierSums, old.Rows.Sum)
 }
 
 // judgeRewrite is for a history whose entries seem the same. A list has then finished a migration. A version was

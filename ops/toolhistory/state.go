@@ -38,6 +38,9 @@ type Table struct {
 type Rows struct {
 	Count int
 	Sum   string // of the transactions that wrote them, so it also changes if a migration is undone and applied again
+	// EarlierSums has the Sum of the oldest row, of the two oldest rows, and so on. If an earlier Sum is among them,
+	// all rows of that time still exist. They are read only on request, and need not be stored.
+	EarlierSums []string `json:",omitempty"`
 }
 
 func (t Table) IsUnread() bool { return t.Rows == nil }
@@ -45,6 +48,17 @@ func (t Table) IsUnread() bool { return t.Rows == nil }
 // StoresOnlyVersion reports whether the table has no row for each migration.
 func (t Table) StoresOnlyVersion() bool {
 	return slices.ContainsFunc(Tools, func(tool Tool) bool { return tool.Name == t.Tool && tool.StoresOnlyVersion })
+}
+
+// WithoutEarlierSums returns the state as it is stored.
+func (s State) WithoutEarlierSums() State {
+	s.Tables = ops.Map(s.Tables, func(t Table) Table {
+		if !t.IsUnread() {
+			t.Rows = &Rows{Count: t.Rows.Count, Sum: t.Rows.Sum}
+		}
+		return t
+	})
+	return s
 }
 
 // OmitExcessNames keeps the names of as many histories as MaxEntries allows.

@@ -22,14 +22,13 @@ type AllTools struct {
 	Tool  migrate.Tool         // the configured one; may be empty
 	Table migrate.HistoryTable // of that tool; an empty name means its usual table
 
-	ReadsNames bool // of all entries; otherwise only the versions of the tools that store nothing else
+	ReadsNames       bool // of all entries; otherwise only the versions of the tools that store nothing else
+	ReadsEarlierSums bool // see toolhistory.Rows
 }
 
 // Statements is like Source.Statements.
 func (a AllTools) Statements() []string {
 	// `format` calls only output functions, whereas a cast can be a user's code.
-	const rowsSQL = `(SELECT json_build_object('Count', count(*), 'Sum', sum(hashtextextended(xmin::text, 0))::text)
-		FROM {table})`
 	const isLockedSQL = `(SELECT to_json(bool_or(format('%s', {column}) IN ('1', 't'))) FROM {table})`
 	const accessSQL = `format('%I.%I', nspname, c.relname) AS name,
 		CASE WHEN NOT (has_schema_privilege(c.relnamespace, 'USAGE') AND has_table_privilege(c.oid, 'SELECT'))
@@ -49,12 +48,25 @@ func (a AllTools) Statements() []string {
 		WHERE relkind = 'r'
 	)
 	SELECT json_strip_nulls(json_build_object('Tables', json_agg(json_build_object(
-		'Tool', tool, 'Name', name, 'OID', oid::bigint, 'Rows', ` + readSQL(rowsSQL, "NULL") + `,
+		'Tool', tool, 'Name', name, 'OID', oid::bigint, 'Rows', ` + readSQL(a.rowsSQL(), "NULL") + `,
 		'Entries', CASE WHEN entry IS NOT NULL THEN ` + readSQL(entriesSQL, "entry") + ` END,
 		'IsConfigured', is_configured,
 		'HasLockTable', oid IN (SELECT oid FROM locks WHERE obstacle IS NULL),
 		'IsLocked', (SELECT ` + readSQL(isLockedSQL, "lock_column") + ` FROM locks WHERE locks.oid = found.oid)
 	) ORDER BY name)))::text FROM found`}
+}
+
+// rowsSQL gives a toolhistory.Rows. A frozen row may be from before a wraparound, and then has a negative age.
+func (a AllTools) rowsSQL() string {
+	const sumSQL = "sum(hashtextextended(xmin::text, 0))"
+	earlierSumsSQL := "NULL"
+	if a.ReadsEarlierSums {
+		earlierSumsSQL = fmt.Sprintf(`CASE WHEN count(*) <= %d THEN (SELECT json_agg(total) FROM (
+			SELECT (%s OVER (ORDER BY age(xmin) >= 0, age(xmin) DESC ROWS UNBOUNDED PRECEDING))::text AS total
+			FROM {table}) totals) END`, toolhistory.MaxEntries, sumSQL)
+	}
+	return `(SELECT json_build_object('Count', count(*), 'Sum', ` + sumSQL + `::text,
+		'EarlierSums', ` + earlierSumsSQL + `) FROM {table})`
 }
 
 // entriesSQL is NULL if a history has too many rows, or one with a name that no file can have.
