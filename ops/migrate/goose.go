@@ -6,7 +6,6 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 )
@@ -37,6 +36,7 @@ var gooseDefinition = ToolDefinition{
 		EditedFile:       "goose does not notice that.",
 		OlderPendingFile: ", like goose up -allow-missing.",
 		NewOlderFile:     "goose up then fails without -allow-missing. Give the file a higher number. dbbot runs it.",
+		IgnoredFiles:     "goose runs only files named like 1_name.sql. Its command may refuse a folder with others.",
 		NewFile:          "Put the SQL that undoes it after the last line.",
 		NoTransaction:    "needs the line “-- +goose NO TRANSACTION”, and no other statement in its block.",
 		Batches:          "It commits after each %d rows, so it needs NO TRANSACTION, StatementBegin and StatementEnd.",
@@ -54,19 +54,15 @@ func (g gooseFolder) readFolder(r *folderReader, entries []fs.DirEntry) error {
 	for _, e := range entries {
 		name := e.Name()
 		_, hasVersion := g.parseFileVersion(name)
-		isSQL := extension(name) == ".sql"
 
 		switch {
 		case e.IsDir():
-		case hasVersion && isSQL:
+		case hasVersion && extension(name) == ".sql":
 			if err := g.addSQLFile(r, name); err != nil {
 				return err
 			}
 		case hasVersion:
 			r.set.Migrations = append(r.set.Migrations, g.newGoMigration(name))
-		case isSQL:
-			r.addFault("goose refuses the name " + ops.PrintableName(name) + ". " +
-				"Begin it with a number above 0 and an underscore, or move it out of the folder.")
 		case strings.EqualFold(extension(name), ".sql"):
 			r.set.IgnoredFiles = append(r.set.IgnoredFiles, name)
 		}

@@ -42,8 +42,8 @@ func TestSectionsRunInOrderOfTheirTool(t *testing.T) {
 		{Goose, "1_a.sql 3_c.sql", "1 2:false", "[3_c]", "[1_a]"},
 		{Goose, "1_a.sql 2_b.sql", "1 2:false", "runs nothing more", "runs nothing more"},
 		{Goose, "1_a.sql 01_b.go", "", "Version 1 has two files", "two files"},
-		{Goose, "1_a.sql seed.sql", "", "goose refuses the name seed.sql", "refuses"},
-		{Goose, "0_a.sql", "", "goose refuses the name 0_a.sql", "refuses"},
+		{Goose, "1_a.sql seed.sql", "", "[1_a]", "no applied migration"},
+		{Goose, "0_a.sql 1_b.sql", "", "[1_b]", "no applied migration"},
 		{Dbmate, "01-a.sql 2_b.sql 10_c.sql seed.sql", "01", "[10_c 2_b]", "[01-a]"},
 		{Dbmate, "1_a.sql 10_b.sql 01_c.sql", "1 10", "[01_c]", "[1_a]"},
 		{Dbmate, "1.sql 10.sql 1_b.sql", "", "Version 1 has two files", "two files"},
@@ -56,6 +56,18 @@ func TestSectionsRunInOrderOfTheirTool(t *testing.T) {
 		}
 		if err == nil && !(MigrationSet{Tool: tt.tool}).CompareWith(status.history).CanBeginStep(down[0]) {
 			t.Errorf("%+v: the run cannot begin at %s", tt, down[0].From)
+		}
+	}
+}
+
+func TestGooseIgnoresSQLFilesWithoutVersion(t *testing.T) {
+	for _, name := range []string{"schema.sql", "0_a.sql", "2-b.sql", "2.sql", "V2_b.sql", "2_b.SQL"} {
+		status := compareSections(t, Goose, "1_a.sql "+name, "1")
+		if len(status.Faults) > 0 {
+			t.Errorf("%s: got the faults %q, want none", name, status.Faults)
+		}
+		if got := strings.Join(status.IgnoredFiles, " "); got != name {
+			t.Errorf("%s: got the ignored files %q", name, got)
 		}
 	}
 }
