@@ -56,6 +56,7 @@ func (m migrationPreview) checkCanSucceed() error {
 	if advice := m.renameSection(); advice != nil {
 		hint = advice.Summary.String()
 	}
+	hint = answer.JoinNonEmpty(" ", hint, m.suggestResolve())
 	return &ops.Error{
 		Message: fmt.Sprintf("%s would fail: %s. dbbot tried it in %s.", file, formatServerError(f.Message, f.Code), m.describeScratchDatabase()),
 		Hint:    cmp.Or(m.suggestBaseline(), hint),
@@ -137,7 +138,7 @@ func (m migrationPreview) rehearsalFailureSection() *answer.Section {
 		doubt = "dbbot tried it on a copy of the tables. Correct the rows or the file first."
 	}
 
-	section.Lines = append(section.Lines, answer.PlainText(doubt))
+	section.Lines = append(section.Lines, answer.NonEmptyLines(doubt, m.suggestResolve())...)
 	if behind := len(m.steps) - f.Step - 1; behind > 0 {
 		files, verb := ops.FormatCount(behind, "file"), ops.Plural(behind, "was", "were")
 		section.Lines = append(section.Lines, answer.Textf("%s after it %s not rehearsed.", files, verb))

@@ -1,6 +1,7 @@
 package migrations
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -34,8 +35,7 @@ func (m migrationPreview) adviseOnRepeatedFile(err error) error {
 		return command.WithSuggestions(err, suggestions)
 	}
 
-	failure := m.Rehearsal.Failure
-	findsItsObjects := failure != nil && failure.Step == 0 && slices.Contains(alreadyExistsCodes, failure.Code)
+	findsItsObjects := m.hasFailedAtExistingObject() && m.Rehearsal.Failure.Step == 0
 	isRefusedByTool := len(status.ListRequiredMissingFiles()) > 0
 	if !status.MayBeSquashed() || !findsItsObjects && !isRefusedByTool {
 		return err
@@ -43,6 +43,36 @@ func (m migrationPreview) adviseOnRepeatedFile(err error) error {
 
 	hint := answer.ShortName(first) + " replaces all files that have run. " + SquashFix
 	return &ops.Error{Message: ops.ErrorMessage(err, ""), Hint: hint, Suggestions: suggestions, Cause: err}
+}
+
+func (m migrationPreview) hasFailedAtExistingObject() bool {
+	failure := m.Rehearsal.Failure
+	return failure != nil && slices.Contains(alreadyExistsCodes, failure.Code)
+}
+
+// suggestResolve returns the way out for a merged file whose rehearsal fails because an object already exists. It
+// returns "" for other failures, and where migrate resolve cannot help.
+func (m migrationPreview) suggestResolve() string {
+	if !m.hasFailedAtExistingObject() || m.Set.Change != nil || !m.Status.CanMarkMigrations() {
+		return ""
+	}
+
+	position := m.Rehearsal.Failure.Step
+	step := m.steps[position].Step
+	if step.Down || m.suggestBaseline() != "" {
+		return ""
+	}
+
+	const condition = "If the database already has all changes of this file, as after a squash, "
+	call := SuggestMarkAsApplied(m.Target.Database, step.Migration.Name).Call
+	resolve := "mark it as applied: /db " + command.FormatCall(call) + "."
+	if position == 0 {
+		return condition + resolve
+	}
+
+	// golang-migrate would count the earlier files as applied, too.
+	runEarlier := fmt.Sprintf("/db migrate up %d %s", position, command.QuoteArg(m.Target.Database))
+	return condition + "first run the files before it: " + runEarlier + ". Then " + resolve
 }
 
 // describeHowToEndSquash returns nil unless the first pending file may only repeat the applied ones.

@@ -37,5 +37,8 @@ func (s Status) ListRequiredMissingFiles() []string {
 // MayBeSquashed reports whether the first pending migration has taken the place of all that have run.
 func (s Status) MayBeSquashed() bool {
 	hasOnlyNewFiles := s.CurrentVersion != "" && len(s.Applied) == 0 && len(s.Pending) > 0
-	return hasOnlyNewFiles && len(s.Failed) == 0 && s.checkCanMarkMigrations() == nil
+	return hasOnlyNewFiles && len(s.Failed) == 0 && s.CanMarkMigrations()
 }
+
+// CanMarkMigrations reports whether migrate resolve can change the history now.
+func (s Status) CanMarkMigrations() bool { return s.checkCanMarkMigrations() == nil }
