@@ -158,8 +158,7 @@ func (s *Status) setVersionAndFailedFromPrismaRows() (rowsByName map[string]Hist
 // MatchesSumIgnoringLineEndings reports whether Prisma would accept the checksum for this SQL. Line endings do not matter. Old versions of Prisma
 // wrote checksums without the leading zero of each byte.
 func MatchesSumIgnoringLineEndings(checksum string, sql []byte) bool {
-	unix := bytes.ReplaceAll(sql, []byte("\r\n"), []byte("\n"))
-	for _, variant := range [][]byte{sql, unix, bytes.ReplaceAll(unix, []byte("\n"), []byte("\r\n"))} {
+	for _, variant := range listLineEndingVariants(sql) {
 		sum := sha256.Sum256(variant)
 		isOldFormat := len(checksum) != 2*sha256.Size
 		if checksum == hex.EncodeToString(sum[:]) || isOldFormat && checksum == unpaddedHex(sum[:]) {
@@ -167,6 +166,12 @@ func MatchesSumIgnoringLineEndings(checksum string, sql []byte) bool {
 		}
 	}
 	return false
+}
+
+// listLineEndingVariants returns SQL as it is, with the line endings of Unix, and with those of Windows.
+func listLineEndingVariants(sql []byte) [][]byte {
+	unix := bytes.ReplaceAll(sql, []byte("\r\n"), []byte("\n"))
+	return [][]byte{sql, unix, bytes.ReplaceAll(unix, []byte("\n"), []byte("\r\n"))}
 }
 
 func unpaddedHex(sum []byte) string {

@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"slices"
@@ -68,8 +69,9 @@ const (
 // findJoinedFiles returns the names of the files that sql consists of, one after the other. Line endings do not matter. The
 // result is nil if sql has other SQL, too.
 func (s *Status) findJoinedFiles(sql []byte, namesBySum map[string]string) []string {
-	for sum, name := range namesBySum {
-		if MatchesSumIgnoringLineEndings(sum, sql) {
+	for _, variant := range listLineEndingVariants(sql) {
+		sum := sha256.Sum256(variant)
+		if name := cmp.Or(namesBySum[hex.EncodeToString(sum[:])], namesBySum[unpaddedHex(sum[:])]); name != "" {
 			return []string{name}
 		}
 	}
