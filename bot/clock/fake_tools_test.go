@@ -40,6 +40,7 @@ type mergeFuncs struct {
 	Read func(
 		context.Context, ops.Target, migrations.MergeSummary,
 	) (migrations.MergedMigrations, error)
+	RememberAppliedFiles   func(context.Context, ops.Target) error
 	ReleaseApp             func(context.Context, command.App, func(vercel.Deployment) error) (releases.ReleaseOutcome, error)
 	FindUnmigratedReleases func(context.Context, ops.Target) ([]ops.Finding, error)
 }
@@ -52,6 +53,8 @@ type rehearsalFuncs struct {
 // newToolFuncs returns answers that find nothing.
 func newToolFuncs() *toolFuncs {
 	return &toolFuncs{
+		merges: mergeFuncs{RememberAppliedFiles: func(context.Context, ops.Target) error { return nil }},
+
 		FollowUp:           func(context.Context, approval.Request, alarm.State) (f incidents.FollowUp, ok bool) { return f, false },
 		ReadStatementCosts: func(context.Context, string) (r trend.StatementReading, err error) { return r, nil },
 		FindSlowerStatements: func(context.Context, incidents.DatabaseChange, []trend.StatementReading, time.Time) (answer.View, bool) {
@@ -91,6 +94,10 @@ func (f fakeTools) CheckMergedMigrations(
 	ctx context.Context, target ops.Target, last migrations.MergeSummary,
 ) (migrations.MergedMigrations, error) {
 	return f.funcs.merges.Read(ctx, target, last)
+}
+
+func (f fakeTools) RememberAppliedFiles(ctx context.Context, target ops.Target) error {
+	return f.funcs.merges.RememberAppliedFiles(ctx, target)
 }
 
 func (f fakeTools) FindMerge(_ context.Context, m migrations.MergedMigrations) (migrate.Merge, error) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"reflect"
 	"slices"
 	"sync"
 	"time"
@@ -62,7 +63,7 @@ func (o *openMigrations) list(ctx context.Context, state StateDB, target ops.Tar
 func (t *tick) checkMergesUnlessMigrating(ctx context.Context, target ops.Target) error {
 	open, err := t.openMigrations.list(ctx, t.state, target)
 	if len(open) == 0 && !slices.Contains(t.MergedMigrations.Databases, target) {
-		return errSkipped // changes of a folder on this machine matter only for requests
+		return t.rememberLocalFiles(ctx, target) // changes of a folder on this machine need cards only for requests
 	}
 	if err != nil {
 		return err
@@ -73,6 +74,21 @@ func (t *tick) checkMergesUnlessMigrating(ctx context.Context, target ops.Target
 		return cmp.Or(mergeChecks.Write(ctx, t.state, target.Database, mergeCheck{}), errSkipped)
 	}
 	return t.checkMergesAndUpdateCards(ctx, target, open)
+}
+
+// rememberLocalFiles lets dbbot see the files of applied versions whenever the history has changed.
+func (t *tick) rememberLocalFiles(ctx context.Context, target ops.Target) error {
+	present, isKnown := t.findMergeState(target.Database, migrations.MergeSummary{})
+	last, _ := t.seenHistories.Load(target.Database)
+	if !isKnown || !present.history.Tool.MayLackChecksums() || reflect.DeepEqual(last, present) {
+		return errSkipped
+	}
+
+	if err := t.Migrations.RememberAppliedFiles(ctx, target); err != nil {
+		return errSkipped // the status reports an unreadable folder or history, and the next tick tries again
+	}
+	t.seenHistories.Store(target.Database, present)
+	return nil
 }
 
 // mergeChecks has what the last complete check of each database has seen.

@@ -3,6 +3,7 @@ package clock
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"log/slog"
 	"reflect"
 	"strings"
@@ -17,6 +18,7 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/policy"
+	"github.com/dbbot/dbbot/ops/postgres"
 )
 
 // mergeCommands knows "migrate up orders".
@@ -95,6 +97,42 @@ func TestMergeDuringRestartOfDatabaseIsOfferedByNextCheck(t *testing.T) {
 		commands.planErr = nil
 		if messages := n.advanceAndTick(t, minute); !strings.Contains(messages, "Please request it") {
 			t.Errorf("%v: messages = %q, want the offer", cause, messages)
+		}
+	}
+}
+
+func TestFilesOfLocalFolderAreRememberedWhenHistoryChanges(t *testing.T) {
+	n := newSchedulerFixture(t)
+	for _, step := range []struct {
+		name     string
+		tool     migrate.Tool
+		version  string
+		err      error
+		isCalled bool
+	}{
+		{"tool with checksums", migrate.Prisma, "1", nil, false},
+		{"unreadable folder", migrate.Goose, "1", ops.ErrUnavailable, true},
+		{"second attempt", migrate.Goose, "1", nil, true},
+		{"no change", migrate.Goose, "1", nil, false},
+		{"new version", migrate.Goose, "2", nil, true},
+	} {
+		isCalled := false
+		n.merges.RememberAppliedFiles = func(context.Context, ops.Target) error {
+			isCalled = true
+			return step.err
+		}
+		rows := []migrate.HistoryRow{{Version: step.version}}
+		status := postgres.Status{ReportHeader: postgres.ReportHeader{Target: orders}}
+		status.MigrationHistory.Value = migrate.History{Tool: step.tool, Rows: rows}
+		current := &tick{Scheduler: n.Scheduler, state: n.fakeStateDB}
+		current.readings.statuses = []postgres.Status{status}
+
+		err := current.checkMergesUnlessMigrating(t.Context(), orders)
+		if err != nil && !errors.Is(err, errSkipped) {
+			t.Errorf("%s: error = %v, want none that can become an alarm", step.name, err)
+		}
+		if isCalled != step.isCalled {
+			t.Errorf("%s: called = %t, want %t", step.name, isCalled, step.isCalled)
 		}
 	}
 }

@@ -105,6 +105,7 @@ type Scheduler struct {
 	requestsWithoutRehearsal sync.Map // the ids of pending requests that need no rehearsal on rows
 	cleanCatalogs            sync.Map // by database: the cleanCatalog of its last comparison
 	settledMerges            sync.Map // by database: the settledMerge of its last check
+	seenHistories            sync.Map // by database with a local folder: the history whose files dbbot has remembered
 	taskResults              taskResults
 	runs                     *taskRuns
 	hasDownDatabase          atomic.Bool // in the last check

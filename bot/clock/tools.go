@@ -44,6 +44,7 @@ type ServerReader interface {
 // MigrationTools is what the scheduler uses of migrations.Tools.
 type MigrationTools interface {
 	CheckMergedMigrations(context.Context, ops.Target, migrations.MergeSummary) (migrations.MergedMigrations, error)
+	RememberAppliedFiles(context.Context, ops.Target) error
 	FindMerge(context.Context, migrations.MergedMigrations) (migrate.Merge, error)
 	TrackDrift(context.Context, ops.Target) (migrate.Drift, error)
 	CanRehearseOnRows(approval.Request) bool

@@ -32,6 +32,9 @@ func DescribeHold(d release.Decision) string {
 	case release.OvertakenFile:
 		return names + " will never run, because the database is already at a higher number."
 	case release.ReusedVersion:
+		if oldNames == "" {
+			return names + " will never run, because the database had applied its number before the file was merged."
+		}
 		return names + " will never run, because " + oldNames + " has already run under the same number."
 	case release.ToolMigration:
 		return "dbbot cannot run " + ops.PrintableName(d.Names[0]) + ". " + d.Detail

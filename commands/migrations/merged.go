@@ -70,6 +70,11 @@ func (t Tools) CheckMergedMigrations(
 	if err := cmp.Or(err, checkBranchIsRecent(s.Set)); err != nil {
 		return MergedMigrations{}, err
 	}
+	s, err = t.updateSeenFiles(ctx, s)
+	if err != nil {
+		return MergedMigrations{}, err
+	}
+
 	m := MergedMigrations{
 		Target: target, CurrentVersion: s.Status.CurrentVersion, IsRunning: s.Status.Running != nil,
 		Due: s.Status.Pending, FolderDigest: digestFolder(s.Set), set: s.Set, status: s.Status,

@@ -54,6 +54,7 @@ func (m migrationPreview) listCircumstances() (paragraphs []*answer.Section) {
 		m.changedFilesSection(), m.branchConflictSection(), m.unseenDeploymentSection(),
 		m.notTriedSection(), m.uncheckedValuesSection(ops.NoSeverity, m.listUnprovenRestrictions()),
 		answer.Paragraph(ops.NoSeverity, m.describeOpenQuestions()...),
+		answer.Paragraph(ops.NoSeverity, m.describeUnreadSeenFiles()...),
 		m.earlierStatementsSection(), m.waitingStepsSection(), m.otherDatabasesSection(), m.driftSection(),
 	} {
 		if section != nil && len(section.Summary) > 0 {

@@ -73,7 +73,7 @@ func (m migrationChange) planAndRehearseMigration(ctx context.Context, wanted wa
 	if err != nil {
 		return command.PlannedChange[MigrationPlan]{}, err
 	}
-	err = cmp.Or(a.backup.checkFulfilled(), a.adviseOnRepeatedFile(a.checkCanSucceed()))
+	err = cmp.Or(a.seen.Err, a.backup.checkFulfilled(), a.adviseOnRepeatedFile(a.checkCanSucceed()))
 	if err == nil {
 		err = harmstore.SaveReview(ctx, m.tools.TaskRecords, wanted.target.Database, a.Result)
 	}

@@ -35,6 +35,8 @@ type DatabaseMigrations struct {
 	RecordedSteps []migrate.RecordedStep
 	HistoryRows   []migrate.HistoryRow // rows of the migration tool's own table
 
+	seen SeenFilesReading
+
 	deferrable []migrate.Migration // only after readDeferrable
 
 	drift    migrate.Drift // only in plans, and after readMigrationsAndDrift
@@ -67,6 +69,7 @@ func (t Tools) readDatabaseMigrationsAfterMerge(
 	}
 	ops.RunParallel(
 		func() { files = t.readMigrationFilesAfterMerge(ctx, wanted) },
+		func() { s.seen = t.ReadSeenFiles(ctx, target) },
 		func() { s.server, history, historyErr = session.ReadHistory(ctx) })
 	s.Set = files.Set
 	switch {
@@ -75,7 +78,7 @@ func (t Tools) readDatabaseMigrationsAfterMerge(
 	case historyErr != nil:
 		return s, historyErr
 	}
-	s.Status = files.Set.CompareWith(history)
+	s.Status = s.seen.compare(files.Set, history)
 	s.RecordedSteps, s.HistoryRows = history.RecordedSteps, s.Status.HistoryRows()
 	if s.Status.UnknownReason != nil {
 		return s, s.Status.UnknownReason
@@ -143,7 +146,8 @@ type MigrationState struct {
 type FolderReading struct {
 	Set   migrate.MigrationSet
 	Err   error
-	panic any // a panic while reading, with its stack; readFolder repeats it in the caller's goroutine
+	Seen  SeenFilesReading // only for CompareMigrationsWithFolder, whose caller sets it
+	panic any              // a panic while reading, with its stack; readFolder repeats it in the caller's goroutine
 }
 
 // folderReads lets concurrent readers of a folder share one reading. If the disk hangs, only one thread waits for it instead of one
@@ -179,7 +183,7 @@ func CompareMigrationsWithFolder(s postgres.Status, f FolderReading) MigrationSt
 		return NewMigrationState(f.Set, migrate.Status{}, f.Err)
 	}
 	history, _ := s.MigrationHistory.Value.(migrate.History) // empty if the status has not read one
-	return NewMigrationState(f.Set, f.Set.CompareWith(history), nil)
+	return NewMigrationState(f.Set, f.Seen.compare(f.Set, history), nil)
 }
 
 func NewMigrationState(set migrate.MigrationSet, status migrate.Status, fault error) MigrationState {

@@ -44,6 +44,7 @@ func (t Tools) ReadDatabaseStatus(ctx context.Context, asker command.Asker, targ
 	t = t.withRecords(ctx, []ops.Target{target})
 	s := DatabaseStatus{ServerStatus: databases.ServerStatus{Target: target, Asker: asker}}
 	var files migrations.FolderReading
+	var seenFiles migrations.SeenFilesReading
 	var releases, providerFindings []ops.Finding
 	var providerLimits limits.Report
 	database := t.Databases[target.Database]
@@ -60,6 +61,7 @@ func (t Tools) ReadDatabaseStatus(ctx context.Context, asker command.Asker, targ
 			}
 		},
 		func() { t.readRecords() },
+		func() { seenFiles = t.Migrations.ReadSeenFiles(ctx, target) },
 		func() { s.appFailure = t.Incidents.CheckEndpointsAndFindCause(ctx, target) },
 		func() { releases = t.Releases.ReleaseFindings(ctx, target) },
 		func() { providerFindings = t.Backups.ReadProviderBackups(ctx, target).Findings() },
@@ -67,6 +69,7 @@ func (t Tools) ReadDatabaseStatus(ctx context.Context, asker command.Asker, targ
 		func() { s.backups = t.Backups.ReadBackupState(ctx, target) })
 	s.Status = t.rereadIfOlderThanRequest(ctx, s.Status)
 	if database.HasMigrations() {
+		files.Seen = seenFiles
 		s.Migrations = migrations.CompareMigrationsWithFolder(s.Status, files)
 	}
 	if size := &s.Status.Size.Value; providerLimits.ReplaceStorageUse(size.BranchBytes) {

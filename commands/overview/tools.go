@@ -69,6 +69,7 @@ type MigrationReader interface {
 	ReadDatabaseMigrations(ctx context.Context, target ops.Target) (migrations.DatabaseMigrations, error)
 	ReadMigrationState(ctx context.Context, target ops.Target) migrations.MigrationState
 	ReadMigrationStateWithoutWaking(ctx context.Context, target ops.Target) migrations.MigrationState
+	ReadSeenFiles(ctx context.Context, target ops.Target) migrations.SeenFilesReading
 	PendingAccessFindings(ctx context.Context, state migrations.DatabaseMigrations) []ops.Finding
 }
 

@@ -144,7 +144,8 @@ func (t *team) commit(pairs ...string) string {
 	folder := Project{Dir: filepath.Join(t.dir, "prisma/migrations")}
 	suffix := map[migrate.Tool]string{
 		migrate.GolangMigrate: ".up.sql", migrate.Supabase: ".sql", migrate.Prisma: "/migration.sql",
-		migrate.Goose: ".sql",
+		migrate.Goose:  ".sql",
+		migrate.Dbmate: ".sql",
 	}[t.tool]
 
 	for i := 0; i < len(pairs); i += 2 {

@@ -37,6 +37,11 @@ func describeHoldInPublic(d release.Decision) string {
 
 const sharedNumberFix = "If two files share a number, give a higher number to the one that has not run."
 
+const freeNumberFix = "Give the new file a higher number than all that have run."
+
+const reusedVersionFix = freeNumberFix +
+	" Restore the applied file under its old name, unless a squash has replaced it."
+
 const missingFolderFix = "If the folder has moved, set migrations.dir in dbbot.yml to its new place, " +
 	"and restart dbbot. Otherwise restore the folder."
 
@@ -44,7 +49,7 @@ var fileFixes = map[release.Hold]string{
 	release.FaultyFolder:      "Merge a fix, or revert the commit. " + sharedNumberFix,
 	release.MissingFolder:     missingFolderFix,
 	release.OvertakenFile:     "Give the file a higher number.",
-	release.ReusedVersion:     "Restore the applied file under its old name, and give the new one a higher number.",
+	release.ReusedVersion:     reusedVersionFix,
 	release.MissingFile:       "Restore what is missing. To undo its change, add a new migration.",
 	release.RepeatedMigration: migrations.SquashFix,
 	release.IgnoredFile:       "Create the migration with the tool, or move the file out of the folder.",
@@ -84,6 +89,9 @@ func describeNextStep(database string, commit release.WaitingCommit) (string, *o
 		advice := fix + " If the code works without that SQL, you can release it anyway."
 		if commit.Hold == release.RevertedMigration {
 			advice = fix + " If the code works with the database as it is, you can release it anyway."
+		}
+		if commit.Hold == release.ReusedVersion && len(commit.OldNames) == 0 {
+			advice = freeNumberFix + " If this same file has already run, you can release it as it is."
 		}
 		if commit.Hold == release.ToolMigration {
 			advice = fix + " If the application migrates at its start, you can release it now. It then runs " +

@@ -118,7 +118,7 @@ type dbmateHistory struct{ versionRows }
 func (dbmateHistory) DescribeTable(ReadOptions) TableFormat {
 	return TableFormat{
 		Columns: []string{"version"}, ForeignColumns: []string{"dirty", "inserted_at"},
-		RowsSQL: `(SELECT json_agg(json_build_object('Version', version::text)
+		RowsSQL: `(SELECT json_agg(json_build_object('Version', version::text, 'WrittenIn', xmin::text)
 			ORDER BY version::text COLLATE "C") FROM {table})`,
 	}
 }

@@ -25,7 +25,7 @@ func (g golangMigrate) chooseTable(usual HistoryTable, setting string, params ur
 func (golangMigrate) DescribeTable(ReadOptions) TableFormat {
 	return TableFormat{
 		Columns: []string{"version", "dirty"},
-		RowsSQL: `(SELECT json_agg(json_build_object('Version', version::text, 'Dirty', dirty,
+		RowsSQL: `(SELECT json_agg(json_build_object('Version', version::text, 'Dirty', dirty, 'WrittenIn', xmin::text,
 			'FailedIn', CASE WHEN dirty THEN xmin::text::bigint END))
 			FROM (SELECT version, dirty, xmin FROM {table} LIMIT 100) few)`,
 	}

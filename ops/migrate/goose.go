@@ -119,9 +119,9 @@ type gooseHistory struct{ versionRows }
 func (gooseHistory) DescribeTable(ReadOptions) TableFormat {
 	return TableFormat{
 		Columns: []string{"id", "version_id", "is_applied", "tstamp"},
-		RowsSQL: `(SELECT json_agg(json_build_object('Version', version_id::text,
+		RowsSQL: `(SELECT json_agg(json_build_object('Version', version_id::text, 'WrittenIn', xmin::text,
 				'IsUndone', nullif(NOT is_applied, false)) ORDER BY id)
-			FROM (SELECT DISTINCT ON (version_id) id, version_id, is_applied FROM {table}
+			FROM (SELECT DISTINCT ON (version_id) id, version_id, is_applied, xmin FROM {table}
 				WHERE version_id <> 0 ORDER BY version_id, id DESC) newest)`,
 	}
 }

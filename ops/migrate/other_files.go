@@ -12,6 +12,12 @@ import (
 // CompareOtherFiles compares another folder with the same history.
 func (s Status) CompareOtherFiles(set MigrationSet) Status { return set.CompareWith(s.history) }
 
+// CompareWithSeenFiles compares the same folder and history again, with other seen files.
+func (s Status) CompareWithSeenFiles(seen SeenFiles) Status {
+	s.history.Seen = seen
+	return s.set.CompareWith(s.history)
+}
+
 // HasSameFiles compares everything but the commits.
 func (m MigrationSet) HasSameFiles(other MigrationSet) bool {
 	m.Commit = other.Commit

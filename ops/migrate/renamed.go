@@ -57,6 +57,9 @@ func (s *Status) missingFilesBySum() (namesBySum map[string]string) {
 			missingNames[sum] = name
 		}
 	}
+	for _, seen := range s.listRemovedSeenFiles() {
+		missingNames[seen.Sum] = seen.Name
+	}
 	return missingNames
 }
 
@@ -130,6 +133,13 @@ func (s Status) AlreadyRanError(renamed RenamedMigration) *ops.Error {
 		return &ops.Error{
 			Message: ops.PrintableName(renamed.Name) + " was probably applied here as " + oldNames + ", which is no longer in the folder.",
 			Hint:    hint + ". If it is a different migration, rename it.",
+		}
+	}
+	if version := s.findSeenVersion(renamed.OldNames[0]); version != "" && s.Tool.Definition().OmitsFailures {
+		return &ops.Error{
+			Message: ops.PrintableName(renamed.Name) + " has the same SQL as " + oldNames +
+				", which the migration history counts as applied.",
+			Hint: hint + ". If that SQL has never run, use migrate resolve " + version + " rolled-back.",
 		}
 	}
 	return &ops.Error{

@@ -10,7 +10,7 @@ import (
 
 // compareFolderWithHistory expects one row for each version, in the order in which the tool counts them as applied.
 func (s *sectionFormat) compareFolderWithHistory(v *Status) {
-	files := s.mapByVersion(v.set.Migrations)
+	files := v.mapFilesByVersion(v.set.Migrations)
 	v.history.Rows = s.completeRows(v, files)
 
 	rows := map[string]HistoryRow{}
@@ -28,14 +28,6 @@ func (s *sectionFormat) compareFolderWithHistory(v *Status) {
 		highest := slices.MaxFunc(applied, s.compareOrder)
 		v.OutOfOrder = Names(ops.Filter(v.Pending, func(m Migration) bool { return s.compareOrder(m, highest) < 0 }))
 	}
-}
-
-func (s *sectionFormat) mapByVersion(migrations []Migration) map[string]Migration {
-	byVersion := make(map[string]Migration, len(migrations))
-	for _, m := range migrations {
-		byVersion[s.RecordedVersion(m)] = m
-	}
-	return byVersion
 }
 
 // completeRows takes names and checksums from dbbot's own record, because the tool stores none.
@@ -64,7 +56,7 @@ func (s *sectionFormat) completeRows(v *Status, files map[string]Migration) (row
 
 // appliedNewestFirst also returns the versions without a file, so that no older migration is undone in their place.
 func (s *sectionFormat) appliedNewestFirst(v Status) (applied []Migration) {
-	files := s.mapByVersion(v.set.Migrations)
+	files := v.mapFilesByVersion(v.set.Migrations)
 	for _, row := range v.history.Rows {
 		if !row.Dirty {
 			applied = append(applied, cmp.Or(files[row.Version], Migration{Name: row.Version}))
@@ -84,8 +76,9 @@ func (*sectionFormat) findAppliedName(v Status, version string) string {
 }
 
 // appliedChecksumsForRenames omits the versions that the folder has, since the tool does not compare names.
-func (s *sectionFormat) appliedChecksumsForRenames(v *Status) map[string]string {
-	sums, files := map[string]string{}, s.mapByVersion(v.set.Migrations)
+func (*sectionFormat) appliedChecksumsForRenames(v *Status) map[string]string {
+	sums := map[string]string{}
+	files := v.mapFilesByVersion(v.set.Migrations)
 	for _, row := range v.history.Rows {
 		if _, hasFile := files[row.Version]; !hasFile {
 			sums[row.Name] = row.Checksum

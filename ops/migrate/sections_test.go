@@ -72,7 +72,7 @@ var sectionExamples = []struct {
 	{Dbmate, "\xff\xfe-\x00-\x00", "UTF-16"},
 }
 
-func loadSections(t *testing.T, tool Tool, files map[string]string) MigrationSet {
+func loadSections(t testing.TB, tool Tool, files map[string]string) MigrationSet {
 	t.Helper()
 	folder := fstest.MapFS{}
 	for name, content := range files {

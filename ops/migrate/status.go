@@ -44,7 +44,8 @@ type Status struct {
 
 	set         MigrationSet
 	history     History
-	currentName string // for CurrentName, if it does not follow from CurrentVersion
+	seen        SeenFiles // the part of history.Seen that still applies
+	currentName string    // for CurrentName, if it does not follow from CurrentVersion
 }
 
 // HistoryRows returns the rows of the tool's own table or, for Prisma 8, of its ledger.
@@ -99,6 +100,7 @@ func (m MigrationSet) CompareWith(h History) Status {
 	}
 	v.reportAndUseMisplacedHistory()
 	m.Tool.Definition().compareFolderWithHistory(&v)
+	v.compareSeenFiles()
 	v.reportOtherTool()
 	v.findRenamedMigrations()
 	v.Running = h.Running
@@ -217,6 +219,10 @@ type HistoryRow struct {
 	Statements []string // Supabase: as they ran; only if the reader has asked for them
 	IsUndone   bool     // goose: the row says that the version is not applied
 	LacksName  bool     // Drizzle: the table has a column for the name, but this row has none
+
+	// WrittenIn is the transaction that wrote the row, for tools that may lack checksums. It changes if the version is
+	// applied again.
+	WrittenIn string
 }
 
 // hasFailed reports whether Prisma refuses to continue because of this row (P3009).
@@ -259,6 +265,8 @@ type History struct {
 	MisplacedRecordNote  string              // why dbbot's record is among the application's tables, and how to move it; may be empty
 	HasApplicationTables bool                // the schema has other tables: Prisma refuses to begin there (P3005)
 	Prisma8              Prisma8History
+
+	Seen SeenFiles // from dbbot's state database; zero unless the caller adds it
 }
 
 // OtherHistoryTable is a table of the tool in a schema in which the tool does not look.

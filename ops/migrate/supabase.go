@@ -254,10 +254,11 @@ func (supabase) DescribeTable(options ReadOptions) TableFormat {
 	return TableFormat{
 		Columns: []string{"version"}, OptionalColumns: []string{"name", "statements"},
 		RowsSQL: `(SELECT json_agg(json_build_object('Version', t.version::text, 'Name', t.name,
+			'WrittenIn', t.xmin::text,
 			'Statements', CASE WHEN t.version::text = ANY (` + versionsSQL + `) THEN t.statements END,
 			'Checksum', ` + checksumSQL + `) ORDER BY t.version)
 			FROM (SELECT NULL::text AS name, NULL::text[] AS statements) missing,
-				LATERAL (SELECT version, name, statements FROM {table}) t)`,
+				LATERAL (SELECT version, name, statements, xmin FROM {table}) t)`,
 	}
 }
 

@@ -7,7 +7,8 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 )
 
-// findReusedVersion offers an acceptance only for the oldest file, because a squash may keep the newest number.
+// findReusedVersion finds a file under the number of another one. If it knows that other one, it offers an acceptance
+// only for the oldest file, because a squash may keep the newest number.
 func findReusedVersion(f Facts) Decision {
 	if f.Files.Tool.Definition().UsesNames {
 		return Decision{}
@@ -21,7 +22,11 @@ func findReusedVersion(f Facts) Decision {
 		}
 
 		version := f.Status.RecordedVersion(m)
-		oldName := cmp.Or(f.Status.FindAppliedName(version), released[version].Name)
+		seen, isSeen := f.Status.FindSeenFile(version)
+		oldName := cmp.Or(f.Status.FindAppliedName(version), released[version].Name, seen.Name)
+		if oldName == "" && isSeen { // only people know whether this file ran before its merge
+			return Decision{Hold: ReusedVersion, Names: []string{m.Name}, Next: MergeFixOrAccept}
+		}
 		if oldName == "" || oldName == m.Name {
 			continue
 		}

@@ -91,6 +91,8 @@ type Reader struct {
 	branch   sharedResult[migrate.MigrationSet]
 	history  sharedResult[migrate.History]
 	requests sharedResult[[]Request]
+
+	seenFiles sharedResult[migrate.SeenFiles]
 }
 
 type sharedResult[T any] struct {
@@ -220,6 +222,15 @@ func (r *Reader) ReadCommit(ctx context.Context, candidate Candidate) (reading R
 func (r *Reader) compareWithHistory(
 	ctx context.Context, candidate Candidate, history migrate.History, facts *Facts,
 ) (err error) {
+	if candidate.Released != "" { // only new files are judged by the seen ones
+		history.Seen, err = r.seenFiles.readOnce(func() (migrate.SeenFiles, error) {
+			return r.Folder.Tool.ReadSeenFiles(ctx, r.Records, r.Database)
+		})
+		if err != nil {
+			return err
+		}
+	}
+
 	facts.Status = facts.Files.CompareWith(history)
 	if facts.Status.UnknownReason != nil {
 		return facts.Status.UnknownReason

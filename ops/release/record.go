@@ -106,6 +106,16 @@ func (r *Record) ListNewestHolds(gates []string) (commits []WaitingCommit) {
 	return commits
 }
 
+// ListFilesThatNeverRun returns the files for which commits wait although their versions are applied.
+func (r *Record) ListFilesThatNeverRun(gates []string) (names []string) {
+	for _, commit := range r.ListNewestHolds(gates) {
+		if slices.Contains([]Hold{ReusedVersion, OvertakenFile, EditedFile}, commit.Hold) {
+			names = append(names, commit.Names...)
+		}
+	}
+	return names
+}
+
 // ListLastMigrations returns the last due migration of each commit that waits for nothing else, the newest first. Such
 // a commit must wait at every gate that holds any.
 func (r *Record) ListLastMigrations(gates []string) (names []string) {

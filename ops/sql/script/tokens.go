@@ -1,6 +1,8 @@
 package script
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -13,6 +15,15 @@ func HaveSameTokens(a, b string) bool {
 	tokensOfA, errOfA := listTokens(a)
 	tokensOfB, errOfB := listTokens(b)
 	return errOfA == nil && errOfB == nil && slices.Equal(tokensOfA, tokensOfB)
+}
+
+// SumTokens returns a checksum that is equal for texts with the same tokens. It is empty if sql cannot be scanned.
+func SumTokens(sql string) string {
+	tokens, err := listTokens(sql)
+	if err != nil {
+		return ""
+	}
+	return fmt.Sprintf("%x", sha256.Sum256([]byte(strings.Join(tokens, "\x00"))))
 }
 
 func listTokens(sql string) (tokens []string, _ error) {
