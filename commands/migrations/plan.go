@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/review"
 	"github.com/dbbot/dbbot/ops/review/harm"
@@ -104,6 +105,9 @@ func (t Tools) previewAndRehearseMigration(
 		return a, err
 	}
 	a.waitingSteps, a.steps = splitWaitingSteps(a.Set.Change, a.steps)
+	a.appliedCopies = a.Status.FindAppliedCopies(ops.Map(a.steps, func(s apply.PreparedStep) migrate.Step {
+		return s.Step
+	}))
 	a.drift, a.driftErr = session.ReadDrift(ctx)
 
 	request := review.Request{

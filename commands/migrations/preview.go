@@ -80,6 +80,7 @@ type migrationPreview struct {
 	usedColumns    []models.Column // by the new code
 	commitEnds     []string        // the last migrations of the commits that wait
 	otherDatabases []otherDatabase
+	appliedCopies  []migrate.AppliedCopy
 }
 
 // prepareStepsIfUnchanged finds the files of the plan in a folder that was read again. It fails if a file is missing or has changed.
@@ -118,7 +119,7 @@ func (m MigrationPlan) prepareStepsIfUnchanged(set migrate.MigrationSet) ([]appl
 // severity is the verdict of the plan: that of the review, unless the folder or another database gives a worse one.
 func (m migrationPreview) severity() ops.Severity {
 	worst := m.Verdict()
-	if len(m.Status.BranchConflicts()) > 0 {
+	if len(m.Status.BranchConflicts())+len(m.appliedCopies) > 0 {
 		worst = max(worst, ops.Warning)
 	}
 	for _, f := range m.checkMerge() {

@@ -26,6 +26,18 @@ func SumTokens(sql string) string {
 	return fmt.Sprintf("%x", sha256.Sum256([]byte(strings.Join(tokens, "\x00"))))
 }
 
+// FindSearchWord returns a part in lower case that each text with the same tokens has, apart from letter case. It is
+// the first line of the longest token.
+func FindSearchWord(sql string) (word string) {
+	tokens, _ := listTokens(sql) // none after an error
+	for _, token := range tokens {
+		if line, _, _ := strings.Cut(token, "\n"); len(line) > len(word) {
+			word = line
+		}
+	}
+	return strings.ToLower(word)
+}
+
 func listTokens(sql string) (tokens []string, _ error) {
 	sql = strings.ReplaceAll(strings.TrimPrefix(sql, "\ufeff"), "\r\n", "\n")
 	scanned, err := pg_query.Scan(sql)
