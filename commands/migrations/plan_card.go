@@ -51,9 +51,11 @@ func (m migrationPreview) listCircumstances() (paragraphs []*answer.Section) {
 		answer.Paragraph(ops.Critical, answer.NonEmptyLines(m.suggestBaseline())...),
 		answer.Paragraph(ops.Warning, m.describeEarlierLosses()...),
 		answer.Paragraph(ops.Warning, describeCommitDoubts(m.Set.Commit)),
+		m.appliedCopiesSection(),
 		m.changedFilesSection(), m.branchConflictSection(), m.unseenDeploymentSection(),
 		m.notTriedSection(), m.uncheckedValuesSection(ops.NoSeverity, m.listUnprovenRestrictions()),
 		answer.Paragraph(ops.NoSeverity, m.describeOpenQuestions()...),
+		answer.Paragraph(ops.NoSeverity, m.describeUnreadSeenFiles()...),
 		m.earlierStatementsSection(), m.waitingStepsSection(), m.otherDatabasesSection(), m.driftSection(),
 	} {
 		if section != nil && len(section.Summary) > 0 {

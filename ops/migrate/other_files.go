@@ -12,6 +12,12 @@ import (
 // CompareOtherFiles compares another folder with the same history.
 func (s Status) CompareOtherFiles(set MigrationSet) Status { return set.CompareWith(s.history) }
 
+// CompareWithSeenFiles compares the same folder and history again, with other seen files.
+func (s Status) CompareWithSeenFiles(seen SeenFiles) Status {
+	s.history.Seen = seen
+	return s.set.CompareWith(s.history)
+}
+
 // HasSameFiles compares everything but the commits.
 func (m MigrationSet) HasSameFiles(other MigrationSet) bool {
 	m.Commit = other.Commit
@@ -37,5 +43,8 @@ func (s Status) ListRequiredMissingFiles() []string {
 // MayBeSquashed reports whether the first pending migration has taken the place of all that have run.
 func (s Status) MayBeSquashed() bool {
 	hasOnlyNewFiles := s.CurrentVersion != "" && len(s.Applied) == 0 && len(s.Pending) > 0
-	return hasOnlyNewFiles && len(s.Failed) == 0 && s.checkCanMarkMigrations() == nil
+	return hasOnlyNewFiles && len(s.Failed) == 0 && s.CanMarkMigrations()
 }
+
+// CanMarkMigrations reports whether migrate resolve can change the history now.
+func (s Status) CanMarkMigrations() bool { return s.checkCanMarkMigrations() == nil }

@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"slices"
@@ -56,6 +57,9 @@ func (s *Status) missingFilesBySum() (namesBySum map[string]string) {
 			missingNames[sum] = name
 		}
 	}
+	for _, seen := range s.listRemovedSeenFiles() {
+		missingNames[seen.Sum] = seen.Name
+	}
 	return missingNames
 }
 
@@ -68,8 +72,9 @@ const (
 // findJoinedFiles returns the names of the files that sql consists of, one after the other. Line endings do not matter. The
 // result is nil if sql has other SQL, too.
 func (s *Status) findJoinedFiles(sql []byte, namesBySum map[string]string) []string {
-	for sum, name := range namesBySum {
-		if MatchesSumIgnoringLineEndings(sum, sql) {
+	for _, variant := range listLineEndingVariants(sql) {
+		sum := sha256.Sum256(variant)
+		if name := cmp.Or(namesBySum[hex.EncodeToString(sum[:])], namesBySum[unpaddedHex(sum[:])]); name != "" {
 			return []string{name}
 		}
 	}
@@ -128,6 +133,13 @@ func (s Status) AlreadyRanError(renamed RenamedMigration) *ops.Error {
 		return &ops.Error{
 			Message: ops.PrintableName(renamed.Name) + " was probably applied here as " + oldNames + ", which is no longer in the folder.",
 			Hint:    hint + ". If it is a different migration, rename it.",
+		}
+	}
+	if version := s.findSeenVersion(renamed.OldNames[0]); version != "" && s.Tool.Definition().OmitsFailures {
+		return &ops.Error{
+			Message: ops.PrintableName(renamed.Name) + " has the same SQL as " + oldNames +
+				", which the migration history counts as applied.",
+			Hint: hint + ". If that SQL has never run, use migrate resolve " + version + " rolled-back.",
 		}
 	}
 	return &ops.Error{

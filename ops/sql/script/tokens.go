@@ -1,6 +1,8 @@
 package script
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -13,6 +15,27 @@ func HaveSameTokens(a, b string) bool {
 	tokensOfA, errOfA := listTokens(a)
 	tokensOfB, errOfB := listTokens(b)
 	return errOfA == nil && errOfB == nil && slices.Equal(tokensOfA, tokensOfB)
+}
+
+// SumTokens returns a checksum that is equal for texts with the same tokens. It is empty if sql cannot be scanned.
+func SumTokens(sql string) string {
+	tokens, err := listTokens(sql)
+	if err != nil {
+		return ""
+	}
+	return fmt.Sprintf("%x", sha256.Sum256([]byte(strings.Join(tokens, "\x00"))))
+}
+
+// FindSearchWord returns a part in lower case that each text with the same tokens has, apart from letter case. It is
+// the first line of the longest token.
+func FindSearchWord(sql string) (word string) {
+	tokens, _ := listTokens(sql) // none after an error
+	for _, token := range tokens {
+		if line, _, _ := strings.Cut(token, "\n"); len(line) > len(word) {
+			word = line
+		}
+	}
+	return strings.ToLower(word)
 }
 
 func listTokens(sql string) (tokens []string, _ error) {
