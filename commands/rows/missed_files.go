@@ -2,7 +2,6 @@ package rows
 
 import (
 	"context"
-	"slices"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
@@ -58,9 +57,8 @@ func (c copySource) lacksHistoryRows(copied toolhistory.State) bool {
 		return false
 	}
 
-	isBackupDeleted := c.backup.ID == ""
-	return isBackupDeleted || slices.ContainsFunc(c.backup.CompareHistories(copied).Changes,
-		toolhistory.Change.HasUndoneMigrations)
+	comparison := c.backup.CompareHistories(copied)
+	return len(comparison.Changes)+len(comparison.Unread) > 0 // otherwise the backup's history was empty too
 }
 
 // listLaterFiles returns the files that have run since the time of a copy. With an error, some may be missing.
