@@ -38,8 +38,12 @@ func withHistory(tool migrate.Tool, d Database) Database {
 	return d
 }
 
+// historyOf omits the ids of transactions, which differ in each run.
 func historyOf(s Status) migrate.History {
 	read, _ := s.MigrationHistory.Value.(migrate.History)
+	for i := range read.Rows {
+		read.Rows[i].WrittenIn = ""
+	}
 	return read
 }
 
