@@ -42,7 +42,8 @@ func TestWatchedDriftWakesNoDatabaseAndFailsOnlyAfterItHasWorked(t *testing.T) {
 		current := &tick{Scheduler: n.Scheduler, state: n.fakeStateDB}
 		if !step.isAsleep {
 			status := postgres.Status{ReportHeader: postgres.ReportHeader{Target: orders}}
-			status.MigrationHistory.Value = toolhistory.State{Tables: []toolhistory.Table{{Rows: &toolhistory.Rows{Count: i}}}}
+			table := toolhistory.Table{Rows: &toolhistory.Rows{Count: i}}
+			status.MigrationHistory.Value = toolhistory.State{Tables: []toolhistory.Table{table}}
 			current.readings.statuses = []postgres.Status{status}
 		}
 

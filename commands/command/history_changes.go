@@ -28,10 +28,13 @@ func DescribeAddedMigrations(change toolhistory.Change, maxNames int) answer.Tex
 	if !change.HasVersions {
 		return describeEntries(change.Tool, change.Added, maxNames)
 	}
+
+	from := answer.LiteralNames(change.Removed.Names)
+	to := answer.LiteralNames(change.Added.Names)
 	if change.Removed.Count == 0 {
-		return answer.Textf("all migrations of %s, up to version %v", change.Tool, joinVersions(change.Added))
+		return answer.Textf("all migrations of %s, up to version %v", change.Tool, to)
 	}
-	return describeVersions(change.Tool, change.Removed, change.Added)
+	return answer.Textf("the migrations of %s between its versions %v and %v", change.Tool, from, to)
 }
 
 // DescribeRemovedMigrations is DescribeAddedMigrations for the entries that only the earlier state has.
@@ -47,15 +50,9 @@ func describeEntries(tool string, entries toolhistory.Entries, maxNames int) ans
 	if entries.Names == nil {
 		return count
 	}
-	return answer.Textf("%v: %v", count, answer.TruncatedLiteralNames(ops.Map(entries.Names, answer.ShortName), maxNames))
-}
 
-func describeVersions(tool string, from, to toolhistory.Entries) answer.Text {
-	return answer.Textf("the migrations of %s between its versions %v and %v", tool, joinVersions(from), joinVersions(to))
-}
-
-func joinVersions(versions toolhistory.Entries) answer.Text {
-	return answer.LiteralNames(versions.Names)
+	names := answer.TruncatedLiteralNames(ops.Map(entries.Names, answer.ShortName), maxNames)
+	return answer.Textf("%v: %v", count, names)
 }
 
 // DescribeUnreadHistories returns a sentence about the tools whose histories were not compared, or nil.

@@ -67,7 +67,8 @@ func (t timelineData) collectEvents() (events []releases.TimelineEvent) {
 			if alert.Database != t.Target.Database {
 				continue
 			}
-			severity, suffix := alert.Severity(), ""
+			severity := alert.Severity()
+			suffix := ""
 			if alert.GoodSince != nil {
 				severity, suffix = ops.NoSeverity, " It is OK again."
 			}

@@ -31,7 +31,7 @@ type Tools struct {
 // Result is what a check has found. Each open loss of data is a problem of its own, and those that it omits are over.
 type Result struct {
 	Problems []problem.Problem
-	Dropped  loss.Dropped // needs a notice if it has tables
+	Dropped  loss.DroppedTables // needs a notice if it has tables
 }
 
 // CheckLosses compares a database with its record, and updates that. If only a part cannot be read, it returns the

@@ -10,7 +10,7 @@ import (
 )
 
 // BuildDroppedNotice says that a watched migration has dropped large tables. It may be intended, so it is no alarm.
-func BuildDroppedNotice(target ops.Target, dropped loss.Dropped) answer.View {
+func BuildDroppedNotice(target ops.Target, dropped loss.DroppedTables) answer.View {
 	var rows int64
 	var names []string
 	for _, table := range dropped.Tables {

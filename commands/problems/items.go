@@ -58,11 +58,14 @@ func matchFindings(ids []string) func(command.Item) bool {
 // Describe says what is wrong, what follows from it, since when, and what to do next.
 func Describe(p problem.Problem) command.Item {
 	item := command.Item{
-		Kind: p.Kind, Topic: findSection(p), Severity: p.Severity(),
-		Title: formatTitle(p), TitleIsNeeded: true,
-		Headline: describeFacts(p),
-		Advice:   append(answer.NonEmptyTexts(answer.StoredText(p.Fix)), p.Steps...),
-		Buttons:  ops.Map(p.ListSuggestions(), BuildButton),
+		Kind:          p.Kind,
+		Topic:         findSection(p),
+		Severity:      p.Severity(),
+		Title:         formatTitle(p),
+		TitleIsNeeded: true,
+		Headline:      describeFacts(p),
+		Advice:        append(answer.NonEmptyTexts(answer.StoredText(p.Fix)), p.Steps...),
+		Buttons:       ops.Map(p.ListSuggestions(), BuildButton),
 	}
 
 	if p.FixSQL != "" {

@@ -23,7 +23,7 @@ type Contents struct {
 	Tables []Table `json:"tables,omitempty"`
 
 	Position        migrate.Position  `json:"position,omitzero"`
-	Watched         toolhistory.State `json:"watched,omitzero"`            // replaces Position without a configured tool
+	Watched         toolhistory.State `json:"watched,omitzero"`            // without a configured tool
 	HistoryGoodAt   time.Time         `json:"history_good_at,omitzero"`    // zero if it had no history
 	WasHistoryEmpty bool              `json:"was_history_empty,omitempty"` // at the last check
 
@@ -31,11 +31,11 @@ type Contents struct {
 	Wipe       *Wipe  `json:"wipe,omitempty"` // nil unless data is missing now
 	LaterWipes []Wipe `json:"later_wipes,omitempty"`
 
-	Dropped Dropped `json:"-"` // what this check has found
+	Dropped DroppedTables `json:"-"` // what this check has found
 }
 
-// Dropped has the large tables that a migration of a watched tool has dropped.
-type Dropped struct {
+// DroppedTables has the large tables that a migration of a watched tool has dropped.
+type DroppedTables struct {
 	Tool   string
 	Tables []Table
 }
@@ -129,7 +129,7 @@ func (c Contents) forgetExplained(now Reading) Contents {
 		c.Position = migrate.Position{}
 	}
 
-	c.Dropped = Dropped{}
+	c.Dropped = DroppedTables{}
 	tool, hasMigrated := c.findMigrationForwards(now)
 	wasDropped := func(table Table) bool {
 		_, exists := now.findEstimate(table)
@@ -137,7 +137,7 @@ func (c Contents) forgetExplained(now Reading) Contents {
 		return !exists && hasMigrated && wasThereBefore
 	}
 	if now.Watched != nil && !now.Approved.Rows {
-		c.Dropped = Dropped{Tool: tool, Tables: ops.Filter(c.Tables, wasDropped)}
+		c.Dropped = DroppedTables{Tool: tool, Tables: ops.Filter(c.Tables, wasDropped)}
 	}
 
 	c.Tables = slices.DeleteFunc(slices.Clone(c.Tables), func(table Table) bool {

@@ -12,37 +12,38 @@ import (
 
 // ListAddedMigrations returns the files of the migrations that the configured history has gained. If only their number
 // is known, it returns none.
-func (s MigrationSet) ListAddedMigrations(change toolhistory.Change) []Migration {
+func (m MigrationSet) ListAddedMigrations(change toolhistory.Change) []Migration {
 	if !change.IsConfigured || !change.MayHaveNewMigrations() {
 		return nil
 	}
 	if change.HasVersions {
-		return s.listBetweenVersions(change.Removed.Names, change.Added.Names)
+		return m.listBetweenVersions(change.Removed.Names, change.Added.Names)
 	}
 
 	isAdded := map[string]bool{}
 	for _, entry := range change.Added.Names {
 		isAdded[entry] = true
 	}
-	return ops.Filter(s.Migrations, func(m Migration) bool { return isAdded[s.Tool.Definition().RecordedVersion(m)] })
+	tool := m.Tool.Definition()
+	return ops.Filter(m.Migrations, func(file Migration) bool { return isAdded[tool.RecordedVersion(file)] })
 }
 
 // listBetweenVersions returns nothing if the folder lacks the later version, because it may then lack others too.
-func (s MigrationSet) listBetweenVersions(from, to []string) []Migration {
+func (m MigrationSet) listBetweenVersions(from, to []string) []Migration {
 	first, hadVersion := leadingNumber(strings.Join(from, " "))
 	last, _ := leadingNumber(strings.Join(to, " "))
-	if !slices.ContainsFunc(s.Migrations, func(m Migration) bool { return m.Version == last }) {
+	if !slices.ContainsFunc(m.Migrations, func(file Migration) bool { return file.Version == last }) {
 		return nil
 	}
 
-	return ops.Filter(s.Migrations, func(m Migration) bool {
-		return (m.Version > first || !hadVersion) && m.Version <= last
+	return ops.Filter(m.Migrations, func(file Migration) bool {
+		return (file.Version > first || !hadVersion) && file.Version <= last
 	})
 }
 
 // NameAddedMigrations replaces the added entries of a change by the names of their files, as far as it finds them.
-func (s MigrationSet) NameAddedMigrations(change toolhistory.Change) toolhistory.Change {
-	files := s.ListAddedMigrations(change)
+func (m MigrationSet) NameAddedMigrations(change toolhistory.Change) toolhistory.Change {
+	files := m.ListAddedMigrations(change)
 	if len(files) == 0 {
 		return change
 	}
@@ -52,9 +53,9 @@ func (s MigrationSet) NameAddedMigrations(change toolhistory.Change) toolhistory
 		withoutFile[entry] = true
 	}
 	var names []string
-	for _, m := range files {
-		delete(withoutFile, s.Tool.Definition().RecordedVersion(m))
-		names = append(names, m.Name)
+	for _, file := range files {
+		delete(withoutFile, m.Tool.Definition().RecordedVersion(file))
+		names = append(names, file.Name)
 	}
 	names = append(names, slices.Sorted(maps.Keys(withoutFile))...)
 

@@ -26,7 +26,10 @@ var dbmateFiles = sectionFormat{
 }
 
 var dbmateDefinition = ToolDefinition{
-	tool: Dbmate, productName: "dbmate", DisplayName: "dbmate", HistoryTable: toolhistory.DbmateHistory,
+	tool:          Dbmate,
+	productName:   "dbmate",
+	DisplayName:   "dbmate",
+	HistoryTable:  toolhistory.DbmateHistory,
 	OmitsFailures: true, RunsOlderFiles: true, ListsOnlyVersions: true,
 
 	missingDownReason: "has no down section",

@@ -20,8 +20,10 @@ import (
 // write nothing about a failed migration.
 var drizzleDefinition = ToolDefinition{
 	tool: Drizzle, productName: "Drizzle",
-	DisplayName: "Drizzle", HistoryTable: toolhistory.DrizzleHistory,
-	UsesNames: true, OmitsFailures: true,
+	DisplayName:       "Drizzle",
+	HistoryTable:      toolhistory.DrizzleHistory,
+	UsesNames:         true,
+	OmitsFailures:     true,
 	missingDownReason: "cannot be undone: Drizzle has no down migrations",
 	missingDownHint:   "Change schema.ts back and generate a new migration, or restore a backup.",
 	folderFormat:      drizzle{}, HistoryFormat: drizzle{},

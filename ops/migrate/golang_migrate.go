@@ -20,11 +20,14 @@ import (
 // golangMigrateDefinition describes golang-migrate, whose table has one row: the current version, and whether it is dirty.
 var golangMigrateDefinition = ToolDefinition{
 	tool: GolangMigrate, productName: "golang-migrate",
-	DisplayName: "golang-migrate", HistoryTable: toolhistory.GolangMigrateHistory, HasCommonFileNames: true,
-	StoresOnlyVersion: true,
-	missingDownReason: "has no down file. golang-migrate would mark it as undone and run nothing",
-	missingDownHint:   "Write one, or restore a backup.",
-	folderFormat:      golangMigrate{}, HistoryFormat: golangMigrate{},
+	DisplayName:        "golang-migrate",
+	HistoryTable:       toolhistory.GolangMigrateHistory,
+	HasCommonFileNames: true,
+	StoresOnlyVersion:  true,
+	missingDownReason:  "has no down file. golang-migrate would mark it as undone and run nothing",
+	missingDownHint:    "Write one, or restore a backup.",
+	folderFormat:       golangMigrate{},
+	HistoryFormat:      golangMigrate{},
 
 	Advice: Advice{
 		ForeignTable: "Rails, Ecto and dbmate use the same table name. Set another one under migrations, " +

@@ -27,7 +27,10 @@ var gooseFiles = sectionFormat{
 }
 
 var gooseDefinition = ToolDefinition{
-	tool: Goose, productName: "goose", DisplayName: "goose", HistoryTable: toolhistory.GooseHistory,
+	tool:          Goose,
+	productName:   "goose",
+	DisplayName:   "goose",
+	HistoryTable:  toolhistory.GooseHistory,
 	OmitsFailures: true, RunsOlderFiles: true, ListsOnlyVersions: true, countsInOrderOfRuns: true,
 
 	missingDownReason: "has no down section. goose would mark it as undone and run nothing",

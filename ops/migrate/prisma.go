@@ -22,8 +22,11 @@ import (
 // prismaDefinition describes Prisma, whose table has a row for each attempt to apply a migration.
 var prismaDefinition = ToolDefinition{
 	tool: Prisma, productName: "Prisma",
-	DisplayName: "Prisma", HistoryTable: toolhistory.PrismaHistory,
-	UsesNames: true, ReportsOtherTables: true, IgnoresSearchPath: true,
+	DisplayName:           "Prisma",
+	HistoryTable:          toolhistory.PrismaHistory,
+	UsesNames:             true,
+	ReportsOtherTables:    true,
+	IgnoresSearchPath:     true,
 	existingTablesRefusal: "Prisma has no history here and refuses to start (P3005)",
 	missingDownReason:     "cannot be undone: it has no down.sql next to its migration.sql",
 	missingDownHint:       "Write one, or restore a backup.",

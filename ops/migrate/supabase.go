@@ -32,12 +32,17 @@ var (
 // lock, and writes nothing about a failed migration.
 var supabaseDefinition = ToolDefinition{
 	tool: Supabase, productName: "Supabase",
-	DisplayName: "The Supabase CLI", HistoryTable: toolhistory.SupabaseHistory, HasCommonFileNames: true,
-	OmitsFailures: true, AddedColumns: []string{"name", "statements"}, NeedsAppliedFiles: true,
-	missingDownReason: "cannot be undone: the Supabase CLI has no down migrations",
-	missingDownHint:   "Write a new migration that reverts it, or restore a backup.",
-	ignoredCharacters: SupabaseIgnoredCharacters,
-	folderFormat:      supabase{}, HistoryFormat: supabase{},
+	DisplayName:        "The Supabase CLI",
+	HistoryTable:       toolhistory.SupabaseHistory,
+	HasCommonFileNames: true,
+	OmitsFailures:      true,
+	AddedColumns:       []string{"name", "statements"},
+	NeedsAppliedFiles:  true,
+	missingDownReason:  "cannot be undone: the Supabase CLI has no down migrations",
+	missingDownHint:    "Write a new migration that reverts it, or restore a backup.",
+	ignoredCharacters:  SupabaseIgnoredCharacters,
+	folderFormat:       supabase{},
+	HistoryFormat:      supabase{},
 
 	StoresStatements: true, RunsOlderFiles: true, LacksDownMigrations: true, ImpliesSupabase: true,
 	Advice: Advice{

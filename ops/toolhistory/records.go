@@ -37,7 +37,8 @@ func FindSQL(tools []Tool) string {
 func HasColumnsSQL(listSQL string) string {
 	return `ARRAY(SELECT pg_catalog.unnest(ARRAY[attname::pg_catalog.text,
 					pg_catalog.concat(attname, ':', atttypid::pg_catalog.regtype)]) COLLATE pg_catalog."default"
-				FROM pg_catalog.pg_attribute WHERE attrelid = c.oid) @> pg_catalog.string_to_array(` + listSQL + `, ' ')`
+				FROM pg_catalog.pg_attribute WHERE attrelid = c.oid)
+			@> pg_catalog.string_to_array(` + listSQL + `, ' ')`
 }
 
 // RecordsSQL selects the OIDs of all tables of all migration tools. Their rows are no data of the application.

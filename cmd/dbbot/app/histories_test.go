@@ -102,7 +102,7 @@ func TestEachToolWorksWithEachUserOfAHistory(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			h.begin(t)
-			before := h.backUp()
+			before := h.createBackup()
 
 			h.exec("DELETE FROM goods WHERE id <= 5")
 			migration := h.migrate(2, "UPDATE goods SET price = price * 100; DROP TABLE polls, votes;")
@@ -112,7 +112,7 @@ func TestEachToolWorksWithEachUserOfAHistory(t *testing.T) {
 
 			h.checkAnswersAndAlarms(t, migration)
 			h.checkCopies(t, before, migration)
-			after := h.backUp()
+			after := h.createBackup()
 			h.checkReplacement(t, before, migration)
 			h.checkRestoredRows(t, after)
 		})

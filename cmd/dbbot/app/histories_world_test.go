@@ -28,8 +28,8 @@ func (w *world) listBackupIDs() (ids []string) {
 	return ids
 }
 
-// backUp returns the id of a new backup.
-func (w *world) backUp() string {
+// createBackup returns the id of a new backup.
+func (w *world) createBackup() string {
 	earlier := w.listBackupIDs()
 	_, result := w.carryOut("backup now shop")
 	for _, id := range w.listBackupIDs() {

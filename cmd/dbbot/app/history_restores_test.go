@@ -38,7 +38,7 @@ func recordDjango(name string) string {
 func TestTablesThatAWatchedMigrationDropsGiveOneNoticeAndKeepTheirBackup(t *testing.T) {
 	w := newRestoringWorld(t, asOwner(djangoHistorySQL+recordDjango("0001")), createLargeTables)
 	w.start()
-	before := w.backUp()
+	before := w.createBackup()
 
 	w.exec("DROP TABLE stock, prices" + recordDjango("0002"))
 	w.expectNoAlarm()
@@ -48,7 +48,7 @@ func TestTablesThatAWatchedMigrationDropsGiveOneNoticeAndKeepTheirBackup(t *test
 		t.Errorf("want one notice in:\n%s", text)
 	}
 
-	w.backUp()
+	w.createBackup()
 	_, err := os.Stat(filepath.Join(w.shop.Store, "shop", before, backup.KeepReasonFile))
 	testkit.FailOnError(t, err)
 }
@@ -56,7 +56,7 @@ func TestTablesThatAWatchedMigrationDropsGiveOneNoticeAndKeepTheirBackup(t *test
 func TestUndoOfARestoreSaysWhichMigrationsItUndoesAndBringsBack(t *testing.T) {
 	w := newRestoringWorld(t, asOwner(djangoHistorySQL+recordDjango("0001")))
 	w.start()
-	first := w.backUp()
+	first := w.createBackup()
 	w.exec(recordDjango("0002") + recordDjango("0003"))
 	w.carryOut("restore " + first + " over shop")
 
@@ -75,7 +75,7 @@ func TestRestoresWithoutALaterMigrationSayNothingAboutMigrations(t *testing.T) {
 		"CREATE TABLE migrations (id int PRIMARY KEY, timestamp timestamptz, name text)",
 		"INSERT INTO migrations VALUES (1, now(), 'storks')"))
 	w.start()
-	id := w.backUp()
+	id := w.createBackup()
 
 	w.exec("DELETE FROM migrations")
 	name, _ := w.copyBackup(id, "")
@@ -92,7 +92,7 @@ func TestRestoresWithoutALaterMigrationSayNothingAboutMigrations(t *testing.T) {
 func TestApprovalOfARestoreDoesNotCoverALaterMigration(t *testing.T) {
 	w := newRestoringWorld(t, asOwner(djangoHistorySQL+recordDjango("0001")))
 	w.start()
-	w.request("restore " + w.backUp() + " over shop")
+	w.request("restore " + w.createBackup() + " over shop")
 
 	w.exec(recordDjango("0002"))
 	w.approveWithName()
@@ -107,7 +107,7 @@ func TestPartialCopyNamesAnOlderFileThatWasMergedLater(t *testing.T) {
 	h := &historyTeam{runTool: migrate.Dbmate}
 	h.begin(t)
 	h.migrate(5, "CREATE TABLE newer ();")
-	id := h.backUp()
+	id := h.createBackup()
 
 	h.exec("DELETE FROM goods WHERE id = 1")
 	older := h.migrate(3, "UPDATE goods SET price = price * 100;")
@@ -120,7 +120,7 @@ func TestPartialCopyNamesAnOlderFileThatWasMergedLater(t *testing.T) {
 func TestPartialCopyOfAnOlderVersionSaysThatItHasNoHistory(t *testing.T) {
 	w := newRestoringWorld(t, asOwner(djangoHistorySQL+recordDjango("0001"), "INSERT INTO goods VALUES (1)"))
 	w.start()
-	name, _ := w.copyBackup(w.backUp(), "tables=goods")
+	name, _ := w.copyBackup(w.createBackup(), "tables=goods")
 	copyURL := w.servers.Server.URLWithLogin(w.shop.Database, programtest.Password, name)
 	clustertest.Exec(t, copyURL, "SET default_transaction_read_only = off", "DELETE FROM django_migrations")
 
@@ -138,7 +138,7 @@ func TestRealKnexMigratesAfterEachKindOfRestore(t *testing.T) {
 	w := newRestoringWorld(t, asOwner("DROP TABLE schema_migrations", "INSERT INTO goods VALUES (1), (2)"))
 	w.startKnex("1_notes", true, "await knex.schema.createTable('notes', t => t.increments())")()
 	w.start()
-	before := w.backUp()
+	before := w.createBackup()
 
 	// It fails if Knex runs it twice.
 	migrateAndUse := func() {
@@ -146,7 +146,7 @@ func TestRealKnexMigratesAfterEachKindOfRestore(t *testing.T) {
 		expectText(t, w.query("SELECT format('%s goods, %s prices', count(*), count(price)) FROM goods"), "2 goods")
 	}
 	migrateAndUse()
-	after := w.backUp()
+	after := w.createBackup()
 
 	for _, arguments := range []string{"", "tables=goods"} {
 		w.exec("ALTER TABLE goods DROP price; DELETE FROM knex_migrations WHERE batch > 1", "DELETE FROM goods")

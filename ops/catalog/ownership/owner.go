@@ -17,7 +17,8 @@ func OwnerByExpressionsSQL(schemaSQL, nameSQL string) string {
 	return `WITH home_owner AS (
     SELECT datdba FROM pg_catalog.pg_database WHERE datname = pg_catalog.current_database()),
   table_owner AS (
-    SELECT own.relowner, count(*) AS tables, bool_or((` + toolhistory.IsHistorySQL(schemaSQL, nameSQL) + `) IS TRUE) AS has_history
+    SELECT own.relowner, count(*) AS tables,
+      bool_or((` + toolhistory.IsHistorySQL(schemaSQL, nameSQL) + `) IS TRUE) AS has_history
     FROM pg_catalog.pg_class own JOIN pg_catalog.pg_namespace home ON home.oid = own.relnamespace
     WHERE own.relkind IN ('r', 'p') AND ` + isApplicationRelationSQL + ` GROUP BY 1),
   candidate AS (

@@ -46,7 +46,7 @@ func (r *rehearsalRun) catchUp(ctx context.Context, current migrate.Status) erro
 	source := history.Source{Tool: r.options.Tool, Table: r.real.history, Alias: r.options.Alias}
 	earlier, err := source.Read(ctx, r.scratch.adminConn)
 	if err != nil {
-		return &ops.Error{Message: "The migration history of the backup is unreadable.", Hint: newBackupHint, Cause: err}
+		return &ops.Error{Message: "The backup's migration history is unreadable.", Hint: newBackupHint, Cause: err}
 	}
 
 	steps, err := current.StepsSinceHistory(earlier.History)

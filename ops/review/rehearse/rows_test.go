@@ -36,7 +36,9 @@ func (f *fakeRowSource) CopyTables(
 	}
 	c.Origin = scratchdb.RowOrigin{
 		At:               time.Date(2026, 12, 1, 3, 0, 0, 0, time.UTC),
-		CompareHistories: func(later toolhistory.State) toolhistory.Comparison { return later.CompareWith(f.histories) },
+		CompareHistories: func(later toolhistory.State) toolhistory.Comparison {
+			return later.CompareWith(f.histories)
+		},
 	}
 	f.selection, err = selectTables(c.Origin)
 	if err != nil {
