@@ -35,7 +35,7 @@ func (f *fakeRowSource) CopyTables(
 		return c, err
 	}
 	c.Origin = scratchdb.RowOrigin{
-		At:               time.Date(2026, 12, 1, 3, 0, 0, 0, time.UTC),
+		At: time.Date(2026, 12, 1, 3, 0, 0, 0, time.UTC),
 		CompareHistories: func(later toolhistory.State) toolhistory.Comparison {
 			return later.CompareWith(f.histories)
 		},
