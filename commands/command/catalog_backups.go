@@ -40,6 +40,9 @@ var BackupBeforeInfo = declare(CommandInfo{
 			Hint: "before the live release, or before the one that was rolled back",
 		},
 		BackupDatabasesArg,
+		{Name: CopyArg, Kind: NamedArg, Optional: true, Hint: "count what differs from this copy, by table and column"},
+		{Name: TableArg, Kind: NamedArg, Hint: "only in this table"},
+		{Name: PageArg, Kind: NamedArg, Hint: "a part of a long list"},
 	},
 })
 

@@ -9,12 +9,17 @@ import (
 	"github.com/dbbot/dbbot/ops/tablerows"
 )
 
-const maxTableButtons = 3
+const (
+	maxTableButtons = 3
+
+	// maxNamedOtherTables is how many tables without a button a card names. The overview has all.
+	maxNamedOtherTables = 10
+)
 
 // MissingRows is what a live database lacks of a copy. The copy's card and the result of a restore show it alike.
 type MissingRows struct {
 	tablerows.Losses
-	CopyName, Database string
+	CopyOf
 
 	namedTables []string // see PreferNamedTables
 }
@@ -62,8 +67,8 @@ func (m MissingRows) HasLostRows() bool {
 func (m MissingRows) DescribeTables() []answer.Text {
 	named := m.Tables[:min(len(m.Tables), maxTableButtons)]
 	lines := ops.Map(named, describeTableLoss)
-	if others := len(m.Tables) - len(named); others > 0 {
-		lines = append(lines, answer.Textf("Rows of %s are missing too.", ops.FormatCount(others, "other table")))
+	if others := m.Tables[len(named):]; len(others) > 0 {
+		lines = append(lines, answer.Textf("Also missing: %v.", JoinTableLosses(others)))
 	}
 
 	for _, table := range m.Uncompared {
@@ -74,6 +79,23 @@ func (m MissingRows) DescribeTables() []answer.Text {
 		}
 	}
 	return lines
+}
+
+// HasTablesWithoutButton reports whether only the overview leads to some missing rows.
+func (m MissingRows) HasTablesWithoutButton() bool { return len(m.Tables) > maxTableButtons }
+
+// JoinTableLosses returns "3 rows of cards, 1 row of boards". It counts the tables that it does not name.
+func JoinTableLosses(losses []tablerows.TableLoss) answer.Text {
+	named := losses[:min(len(losses), maxNamedOtherTables)]
+	text := answer.JoinTexts(", ", ops.Map(named, func(loss tablerows.TableLoss) answer.Text {
+		rows := answer.FormatGroupedCount(loss.MissingRows, "row")
+		return answer.Textf("%s of %v", rows, answer.LiteralName(FormatQuotedName(loss.Table)))
+	})...)
+
+	if others := len(losses) - len(named); others > 0 {
+		return answer.Textf("%v, and rows of %s", text, ops.FormatCount(others, "other table"))
+	}
+	return text
 }
 
 func describeTableLoss(loss tablerows.TableLoss) answer.Text {
@@ -115,9 +137,9 @@ func (m MissingRows) ListButtons() []answer.Button {
 }
 
 // NewTableButton takes a quoted name with its schema.
-func (m MissingRows) NewTableButton(table string) answer.Button {
+func (c CopyOf) NewTableButton(table string) answer.Button {
 	name := answer.ShortName(FormatQuotedName(table))
-	call := RestoreRowsInfo.Call(m.CopyName, m.Database)
+	call := RestoreRowsInfo.Call(c.CopyName, c.Database)
 	call.Args[TableArg] = unquoteName(table)
 
 	effect := "dbbot copies the rows that " + name + " lacks, and the missing rows that refer to them."

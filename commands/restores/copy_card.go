@@ -12,7 +12,6 @@ import (
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
@@ -32,10 +31,9 @@ const (
 // copyComparison says how the live database differs from a copy. It lacks what dbbot could not compare.
 type copyComparison struct {
 	rowCounts restore.DataLoss
-	missing   command.MissingRows
+	missing   comparedCopy
 
 	isCompared bool // missing is complete
-	isPartial  bool // the copy has the rows of only some tables
 
 	earlierData    answer.Text // may be nil
 	earlierButtons []answer.Button
@@ -54,7 +52,7 @@ func (t Tools) compareWithCopy(
 	}
 
 	t.addLosses(ctx, &compared, p.Alias, copyName)
-	compared.missing = compared.missing.PreferNamedTables(t.listNamedTables(ctx, p))
+	compared.missing.MissingRows = compared.missing.PreferNamedTables(t.listNamedTables(ctx, p))
 	t.addEarlierData(ctx, &compared, p)
 	return compared
 }
@@ -83,27 +81,17 @@ func (t Tools) addEarlierData(ctx context.Context, compared *copyComparison, p r
 
 // addLosses adds nothing if dbbot could not compare the copy.
 func (t Tools) addLosses(ctx context.Context, compared *copyComparison, database, copyName string) {
-	ctx, cancel := context.WithTimeout(ctx, lossSearchTimeout)
-	defer cancel()
-
 	found, err := t.FindTemporaryCopy(ctx, database, copyName)
 	if err != nil {
 		return
 	}
-	var source backup.Backup
-	if found.BackupID != "" {
-		source, err = t.BackupReader.Get(ctx, database, found.BackupID)
-	}
+	missing, err := t.compareValuesOrKeys(ctx, found, "")
 	if err != nil {
 		return
 	}
 
-	losses, err := t.Losses.FindLosses(ctx, database, copyName, found.ProviderHost, source.LastFileNode)
-	if err != nil {
-		return
-	}
-	losses.IsReset = losses.IsReset && !found.IsPartial // its other tables are empty
-	compared.missing.Losses, compared.isCompared, compared.isPartial = losses, true, found.IsPartial
+	compared.missing = missing
+	compared.isCompared = true
 	compared.rowCounts.DroppedTables = nil // the losses have them
 }
 
@@ -162,9 +150,6 @@ func (c copyComparison) describeTables() []answer.Text {
 	}
 
 	lines = append(lines, c.missing.DescribeTables()...)
-	if c.hasNoLostRows() {
-		lines = append(lines, c.describeNoLoss())
-	}
 	if tables := ops.Map(c.missing.DroppedTables, command.FormatQuotedName); len(tables) > 0 && !c.missing.IsReset {
 		const text = "Only the copy has the %s %v. Rows can return after a migration has created %s again."
 		lines = append(lines, answer.Textf(text, ops.Plural(len(tables), "table", "tables"),
@@ -180,6 +165,13 @@ func (c copyComparison) describeTables() []answer.Text {
 		lines = lines[:maxShownChangedTables]
 		lines = append(lines, answer.Textf("%s more have changed.", ops.FormatCount(hidden, "table")))
 	}
+	if !c.missing.IsReset {
+		lines = append(lines, c.describeValues()...)
+	}
+	if c.hasNoLostRows() {
+		lines = append(lines, c.describeNoLoss())
+	}
+
 	isClear := c.hasNamedLoss() || c.missing.IsReset || c.missing.IsEmptied
 	if c.missing.HasLostRows() && !isClear && len(c.earlierButtons) > 0 {
 		lines = append(lines, answer.PlainText("Are these the rows that you miss? If not, try older data."))
@@ -190,9 +182,38 @@ func (c copyComparison) describeTables() []answer.Text {
 	return lines
 }
 
+// describeValues names the changed columns, and says which values dbbot has not compared.
+func (c copyComparison) describeValues() []answer.Text {
+	switch {
+	case !c.isCompared:
+		return answer.NonEmptyLines("dbbot has not compared the rows of the copy.")
+	case !c.missing.hasValues:
+		return answer.NonEmptyLines(valuesNotComparedText)
+	}
+
+	lines := answer.NonEmptyTexts(c.missing.DescribeChangedValues())
+	large := ops.Filter(c.missing.Differing, func(t tablerows.DifferingTable) bool { return !t.AreValuesCompared })
+	if len(large) == 0 {
+		return lines
+	}
+
+	names := ops.Map(large, func(t tablerows.DifferingTable) string { return command.FormatQuotedName(t.Table) })
+	const text = "The values of %v were not compared, because that takes long."
+	return append(lines, answer.Textf(text, answer.LiteralNames(names)))
+}
+
+// isUnchanged reports whether dbbot has compared all rows and values, and the copy has nothing that is lost.
+func (c copyComparison) isUnchanged() bool {
+	mayHaveLostValues := func(t tablerows.DifferingTable) bool {
+		return t.ChangedRows > 0 || !t.AreValuesCompared || len(t.DroppedColumns) > 0
+	}
+	isComplete := c.missing.hasValues && len(c.missing.Uncompared) == 0
+	return c.hasNoLostRows() && isComplete && !slices.ContainsFunc(c.missing.Differing, mayHaveLostValues)
+}
+
 // hasNoLostRows is false if dbbot could not compare the copy, or if it lacks the rows of some tables.
 func (c copyComparison) hasNoLostRows() bool {
-	isComplete := c.isCompared && !c.isPartial
+	isComplete := c.isCompared && !c.missing.isPartial
 	return isComplete && !c.missing.HasLostRows() && !c.missing.IsReset && len(c.missing.DroppedTables) == 0
 }
 
@@ -212,16 +233,20 @@ func (c copyComparison) describeNoLoss() answer.Text {
 	return answer.Textf("%v. If rows are lost, that happened earlier.", text)
 }
 
-// listRowButtons begins with the earlier data if the loss is older than the copy.
+// listRowButtons begins with the earlier data only if this copy cannot help.
 func (c copyComparison) listRowButtons() []answer.Button {
 	buttons := c.missing.ListButtons()
+	differences := []answer.Button{c.missing.NewDifferencesButton()}
+	if c.hasNoLostRows() && len(c.missing.Tables) == 0 {
+		buttons = nil
+	}
+
 	switch {
 	case c.missing.IsReset:
+	case c.isUnchanged():
+		return slices.Concat(c.earlierButtons, buttons, differences)
 	case c.hasNoLostRows():
-		if len(c.missing.Tables) == 0 {
-			buttons[0].Name = "Find changed rows"
-		}
-		return slices.Concat(c.earlierButtons, buttons)
+		return slices.Concat(differences, c.earlierButtons, buttons)
 	case len(c.missing.DroppedTables) > 0 && !c.missing.HasLostRows():
 		buttons = slices.Insert(buttons, 0, c.missing.NewTableButton(c.missing.DroppedTables[0]))
 	}
@@ -230,7 +255,7 @@ func (c copyComparison) listRowButtons() []answer.Button {
 	if c.missing.IsReset { // the button for the whole database comes first
 		position--
 	}
-	return slices.Insert(buttons, min(position, len(buttons)), c.earlierButtons...)
+	return slices.Insert(buttons, min(position, len(buttons)), slices.Concat(c.earlierButtons, differences)...)
 }
 
 // hasNamedLoss reports whether an alarm or the person has named the first table that the card offers.
@@ -243,7 +268,7 @@ func (c copyComparison) hasNamedLoss() bool {
 
 // listButtons begins with the button that most probably brings the data back. It is green only with evidence.
 func (t Tools) listButtons(p rewindPlan, copyName string, compared copyComparison) []answer.Button {
-	compared.missing.CopyName, compared.missing.Database = copyName, p.Alias
+	compared.missing.CopyOf = command.CopyOf{CopyName: copyName, Database: p.Alias}
 	rowButtons := compared.listRowButtons()
 	var databaseButtons []answer.Button
 
@@ -266,7 +291,7 @@ func (t Tools) listButtons(p rewindPlan, copyName string, compared copyCompariso
 		return slices.Concat(databaseButtons, rowButtons, deleteCopy)
 	}
 
-	if compared.hasNamedLoss() || compared.hasNoLostRows() && len(compared.earlierButtons) > 0 {
+	if compared.hasNamedLoss() || compared.isUnchanged() && len(compared.earlierButtons) > 0 {
 		rowButtons[0].Style = answer.Primary
 	}
 	return slices.Concat(rowButtons, databaseButtons, deleteCopy)

@@ -68,7 +68,9 @@ func TestRewindLookCreatesTemporaryCopy(t *testing.T) {
 // fakeLosses has the names of the tables that lack rows, with spaces between them.
 type fakeLosses string
 
-func (f fakeLosses) FindLosses(context.Context, string, string, string, int64) (tablerows.Losses, error) {
+func (f fakeLosses) FindLosses(
+	context.Context, string, string, string, int64, tablerows.Scope,
+) (tablerows.Losses, error) {
 	tables := ops.Map(strings.Fields(string(f)), func(table string) tablerows.TableLoss {
 		return tablerows.TableLoss{Table: "public." + table, MissingRows: 396}
 	})
@@ -79,7 +81,7 @@ func (f fakeLosses) FindLosses(context.Context, string, string, string, int64) (
 func TestCopyOffersTableWithMissingRowsBeforeAllTables(t *testing.T) {
 	const all = "restore rows orders_20261122_030000_7f3a orders"
 	for missing, want := range map[string]string{
-		"":                   all,
+		"":                   "",
 		"carts":              all + " public.carts|" + all,
 		`"Cart" order_items`: all + " public.Cart|" + all + "|" + all + " public.order_items",
 		"one two three four": all + " public.one|" + all + "|" + all + " public.two|" + all + " public.three",

@@ -14,11 +14,17 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 )
 
+type lossQuestion struct {
+	wantedPoint
+	differences wantedDifferences
+}
+
 // StateBeforeLossCommand shows where deleted rows may still exist, and how to copy them back.
+// With the name of a copy, it shows what differs from that.
 func StateBeforeLossCommand(t Tools) command.Command {
-	return command.QuestionCommand(command.Question[wantedPoint]{
+	return command.QuestionCommand(command.Question[lossQuestion]{
 		CommandInfo: command.BackupBeforeInfo,
-		Parse: func(v command.Values) (wanted wantedPoint, _ []ops.Target, _ error) {
+		Parse: func(v command.Values) (wanted lossQuestion, _ []ops.Target, _ error) {
 			wanted.TypedPoint = v.Word(command.AgoArg.Name)
 			if minutes, _ := v.Number(command.AgoArg.Name); minutes > 0 {
 				wanted.TypedPoint = time.Now().Add(-time.Duration(minutes) * time.Minute).UTC().Format(time.RFC3339)
@@ -26,9 +32,16 @@ func StateBeforeLossCommand(t Tools) command.Command {
 			if v.Word(command.LastReleaseWord) != "" {
 				wanted.TypedPoint = command.LastReleaseWord
 			}
+
+			wanted.differences = parseWantedDifferences(v)
 			return wanted, v.Databases(), nil
 		},
-		Answer: func(ctx context.Context, _ command.Asker, wanted wantedPoint, targets []ops.Target) (answer.View, error) {
+		Answer: func(
+			ctx context.Context, asker command.Asker, wanted lossQuestion, targets []ops.Target,
+		) (answer.View, error) {
+			if wanted.differences != (wantedDifferences{}) {
+				return t.answerDifferences(ctx, asker, wanted.differences, targets)
+			}
 			if at, isTime := parse.ParseAbsoluteTime(wanted.TypedPoint); isTime && at.After(time.Now()) {
 				return answer.View{}, errFutureTime
 			}

@@ -27,7 +27,9 @@ type Tools struct {
 // LossFinder compares the live database with a copy, as a restore of rows does.
 type LossFinder interface {
 	// FindLosses takes an empty host if the copy is on the same server, and the LastFileNode of its backup or 0.
-	FindLosses(ctx context.Context, database, copyName, host string, lastFileNode int64) (tablerows.Losses, error)
+	FindLosses(
+		ctx context.Context, database, copyName, host string, lastFileNode int64, scope tablerows.Scope,
+	) (tablerows.Losses, error)
 }
 
 // Restorer restores backups. Its errors are *ops.Error, or wrap ops.ErrUnavailable, ops.ErrOutcomeUnclear or the

@@ -98,10 +98,10 @@ func (t Tools) runStatementOrRestoreRows(ctx context.Context, request approval.R
 	view := plan.outcomeView(request, &result)
 	if plan.CopyName != "" && len(plan.Columns) == 0 {
 		progress("looking for missing rows", 0, 0)
-		addSections(&view, t.stillMissingSection(ctx, plan, source))
+		addSections(&view, t.stillMissingSection(ctx, plan, source, result.Unreferenced))
 	}
 	otherBackups.AddToResult(ctx, &view)
-	addSections(&view, plan.stillChangedSection(result.StillChanged)) // its button overwrites, so it comes last
+	addSections(&view, plan.stillChangedSection(result.StillChanged))
 	migrations.AddServerWarnings(&view, report.Warnings)
 	migrations.AddDeadlocks(&view, report.Deadlocks)
 	if len(report.Warnings) > 0 && statement.Kind() != script.KindRows { // it may have had no effect

@@ -23,7 +23,6 @@ func (r restoreCard) nothingToRestoreError() error {
 	}
 	gaps := joinLines(r.describeDroppedParts(), r.describeUncomparedTables())
 	steps := joinLines(r.describeRecoverySteps())
-	changedRows := tablerows.SumChangedRows(r.changedTables())
 
 	refusal := &ops.Error{}
 	switch {
@@ -33,16 +32,8 @@ func (r restoreCard) nothingToRestoreError() error {
 	case len(r.Skipped) > 0:
 		refusal = nothingRestorableError(r.Skipped)
 		refusal.Suggestions = r.suggestMissingParents()
-	case changedRows > 0:
-		call := r.plan.restoreChangedCall(r.plan.Table)
-		if r.plan.Condition != "" {
-			call.Args[command.ConditionArg] = r.plan.Condition
-		}
-		refusal.Message = fmt.Sprintf("No row is missing, but %s %s other values than in %s. %s",
-			answer.FormatGroupedCount(changedRows, "row"),
-			ops.Plural(int(changedRows), "has", "have"), copyName, joinLines(r.describeDifferences()))
-		refusal.Hint = "To overwrite the newer values, type /db " + command.FormatCall(call)
-		refusal.Suggestions = []ops.Suggestion{{Name: restoreOldValuesName, Call: call, Warning: overwriteWarning}}
+	case len(r.changedTables()) > 0:
+		return r.onlyChangedRowsError(gaps, steps)
 	case gaps != "":
 		const dumpHint = "pg_dump --data-only --table='…' <URL of the copy> | " +
 			"psql <URL of the live database> copies all rows into an empty table."
@@ -70,8 +61,44 @@ func (r restoreCard) nothingToRestoreError() error {
 	return r.offerOlderBackup(refusal)
 }
 
+// maxChangedTablesInRefusal keeps the message readable. The overview has all tables.
+const maxChangedTablesInRefusal = 3
+
+// onlyChangedRowsError leads to the columns, because whole rows would also overwrite what users have edited.
+func (r restoreCard) onlyChangedRowsError(gaps, steps string) error {
+	changed := ops.Filter(r.Differences, func(d tablerows.TableDifference) bool { return len(d.ChangedColumns) > 0 })
+	slices.SortStableFunc(changed, func(a, b tablerows.TableDifference) int {
+		return cmp.Compare(b.ChangedRows, a.ChangedRows)
+	})
+
+	rows := tablerows.SumChangedRows(r.changedTables())
+	message := fmt.Sprintf("No row is missing, but %s %s other values than in %s.",
+		answer.FormatGroupedCount(rows, "row"), ops.Plural(int(rows), "has", "have"), answer.ShortName(r.plan.CopyName))
+	for _, d := range changed[:min(len(changed), maxChangedTablesInRefusal)] {
+		columns := answer.Textf("Of %v: %v.", tableNameSpan(d.Table), command.DescribeChangedColumns(d.ChangedColumns))
+		message += " " + answer.FormatTexts([]answer.Text{columns})[0]
+	}
+
+	refusal := &ops.Error{Message: answer.JoinNonEmpty(" ", message, gaps), Hint: steps}
+	if len(changed) > 0 {
+		call := r.plan.copyOf().ColumnCall(changed[0].NameInCopy(), changed[0].ChangedColumns[0].Name)
+		if r.plan.Condition != "" {
+			call.Args[command.ConditionArg] = r.plan.Condition
+		}
+		refusal.Hint = answer.JoinNonEmpty(" ", steps, "To restore one column, type /db "+command.FormatCall(call))
+	}
+
+	offer := r.offerOlderBackup(refusal)
+	differences := ops.Suggestion{
+		Name: command.ShowDifferencesButtonName,
+		Call: r.plan.copyOf().DifferencesCall(r.plan.Table),
+	}
+	offer.Suggestions = slices.Insert(offer.Suggestions, 0, differences)
+	return offer
+}
+
 // offerOlderBackup makes sure that the first button overwrites nothing, because the loss may be older than the copy.
-func (r restoreCard) offerOlderBackup(refusal *ops.Error) error {
+func (r restoreCard) offerOlderBackup(refusal *ops.Error) *ops.Error {
 	buttons := append(r.older.Buttons(), backups.ListBackupsButton(r.plan.Alias))
 	first := ops.Suggestion{Name: buttons[0].Name, Call: buttons[0].Call}
 

@@ -137,30 +137,9 @@ func (r rowChangePlan) stillChangedSection(tables []tablerows.ChangedTable) *ans
 		Summary: answer.Textf("%v still %s other values than in the copy.", joinRowCounts(tables), verb),
 	}
 
-	// People should choose the table, because the application changes most rows on purpose.
-	confirm := command.NewRequestConfirm("Restore the old values?", overwriteWarning)
-	for _, t := range tables[:min(len(tables), command.MaxSuggestionButtons)] {
-		name := restoreOldValuesName
-		if len(tables) > 1 {
-			name += " of " + formatTableName(t.Table)
-		}
-		section.Buttons = append(section.Buttons, answer.Button{Name: name, Call: r.restoreChangedCall(t.Table), Confirm: confirm})
-	}
+	// People should choose the column, because the application changes most rows on purpose.
+	section.Buttons = []answer.Button{{Name: "Show changed values", Call: r.copyOf().DifferencesCall("")}}
 	return section
-}
-
-const (
-	restoreOldValuesName = "Restore old values"
-	overwriteWarning     = "This overwrites all changes to these rows since the copy."
-)
-
-// restoreChangedCall restores the changed rows of a table, or of all tables if the name is empty.
-func (r rowChangePlan) restoreChangedCall(table string) ops.CommandCall {
-	call := command.RestoreRowsInfo.Call(r.CopyName, r.Alias, command.RestoreChangedFlag)
-	if table != "" {
-		call.Args[command.TableArg] = table
-	}
-	return call
 }
 
 func (r rowChangePlan) addUndoStatement(view *answer.View) {

@@ -65,6 +65,10 @@ func (r rowChangePlan) selection() tablerows.Selection {
 	}
 }
 
+func (r rowChangePlan) copyOf() command.CopyOf {
+	return command.CopyOf{CopyName: r.CopyName, Database: r.Alias}
+}
+
 // sideTables returns the tables that triggers or foreign keys may change too.
 func (r rowChangePlan) sideTables() []string {
 	return slices.Concat(r.Triggers.Saved, r.Triggers.Unsaved, r.RelatedTables)

@@ -1,7 +1,6 @@
 package rows
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,9 +27,7 @@ func parseRowRestore(v command.Values) (rowChangePlan, ops.Target, error) {
 		Alias: target.Database, CopyName: v.Word("copy"), Table: v.Word(command.TableArg),
 		Condition: strings.TrimSpace(v.Word(command.ConditionArg)), Assignments: v.Word(command.AssignmentsArg),
 	}
-	for name := range strings.FieldsFuncSeq(v.Word(command.ColumnsArg), func(r rune) bool { return r == ',' }) {
-		plan.Columns = append(plan.Columns, strings.Trim(name, `" `))
-	}
+	plan.Columns = command.SplitColumnNames(v.Word(command.ColumnsArg))
 	plan.IncludeChanged = v.Word(command.RestoreChangedFlag) != "" || len(plan.Columns) > 0
 
 	_, hasColumns := v.Args[command.ColumnsArg]
@@ -88,6 +85,9 @@ func (t Tools) planRowRestore(ctx context.Context, plan rowChangePlan) (planned 
 		}
 		return planned, card.nothingToRestoreError()
 	}
+	if card.findLoneTable() != "" {
+		card.otherLosses = t.describeOtherLosses(ctx, plan, source, card.findLoneTable())
+	}
 	return plan.toPlannedChange(server, card.view()), nil
 }
 
@@ -100,6 +100,8 @@ type restoreCard struct {
 	older         backups.OlderBackups
 
 	later laterMigrations
+
+	otherLosses answer.Text // see findLoneTable; nil if no other table lacks rows
 }
 
 // countRows returns the tables for which count is not 0.
@@ -130,7 +132,7 @@ func (r restoreCard) view() answer.View {
 
 	if overwritten := r.describeOverwrittenRows(); overwritten != nil {
 		view.Severity, view.Lead = ops.Warning, answer.JoinTexts(" ", view.Lead, overwritten)
-		view.Short.AddWithSeverity(answer.Paragraph(ops.Warning, overwritten))
+		view.Short.AddWithSeverity(answer.Paragraph(ops.Warning, overwritten, r.adviseCondition()))
 	}
 	view.AddSection(answer.Section{ID: "tables", Title: "Tables", Lines: r.describeDifferences()})
 
@@ -140,6 +142,7 @@ func (r restoreCard) view() answer.View {
 	view.Lead = answer.JoinTexts(" ", append([]answer.Text{view.Lead}, returning...)...)
 	view.Short.AddParagraph(ops.NoSeverity, returning...)
 
+	addSections(&view, r.loneTableSection())
 	addSections(&view, lostRowSecuritySection(r.listUnprotectedTables()))
 	gaps := slices.Concat(r.describeDroppedParts(), r.describeUnmatchedColumns(), r.describeRecoverySteps())
 	addSections(&view, newSentenceSection("only_in_copy", "Only in the copy", ops.Warning, gaps))
@@ -187,7 +190,8 @@ func (r restoreCard) describeOverwrittenRows() answer.Text {
 	changed := r.changedTables()
 	switch {
 	case r.Estimate != nil:
-		const text = "Changes to %v since the copy are overwritten. Other columns keep their values. Of the first %s, %s %s. " +
+		const text = "All changes to %v since the copy are overwritten, also later edits by users. " +
+			"Other columns keep their values. Of the first %s, %s %s. " +
 			"dbbot compares the rest during the restore. Writes to restored rows wait until it ends."
 		differing := tablerows.SumChangedRows(changed)
 		return answer.Textf(text, joinLiteralNames(r.plan.Columns), answer.FormatGroupedCount(r.Estimate.ComparedRows, "row"),
@@ -195,10 +199,24 @@ func (r restoreCard) describeOverwrittenRows() answer.Text {
 	case !r.plan.IncludeChanged || len(changed) == 0:
 		return nil
 	case len(r.plan.Columns) > 0:
-		return answer.Textf("Changes to %v since the copy are overwritten in %v. Other columns keep their values.",
-			joinLiteralNames(r.plan.Columns), joinRowCounts(changed))
+		const text = "All changes to %v since the copy are overwritten in %v, also later edits by users. " +
+			"Other columns keep their values."
+		return answer.Textf(text, joinLiteralNames(r.plan.Columns), joinRowCounts(changed))
 	}
 	return answer.Textf("All changes since the copy are overwritten in %v.", joinRowCounts(changed))
+}
+
+// adviseCondition returns nil unless the request restores columns in all rows.
+func (r restoreCard) adviseCondition() answer.Text {
+	if len(r.plan.Columns) == 0 || r.plan.Condition != "" {
+		return nil
+	}
+
+	call := command.RestoreRowsInfo.Call(r.plan.CopyName, r.plan.Alias)
+	call.Args[command.TableArg] = r.plan.Table
+	call.Args[command.ColumnsArg] = command.JoinColumnNames(r.plan.Columns)
+	line := "/db " + command.FormatCall(call) + command.ConditionPlaceholder
+	return answer.Textf("To keep those edits, request only the damaged rows instead: %v", answer.LiteralSpan(line))
 }
 
 func (r restoreCard) describeReturningRows() (lines []answer.Text) {
@@ -239,14 +257,12 @@ func (r restoreCard) describeDifferences() (lines []answer.Text) {
 		if d.ClearedRows > 0 {
 			counts += fmt.Sprintf(", %s to missing rows restored", ops.FormatCount(int(d.ClearedRows), "reference"))
 		}
-		if len(d.SampleKeys) > 0 {
-			keys := strings.Join(d.SampleKeys, ", ")
-			if d.ChangedRows > int64(len(d.SampleKeys)) {
-				keys += " …"
-			}
-			counts += " (" + keys + ")"
+
+		line := answer.Textf("%v: %s", tableNameSpan(d.Table), counts)
+		if len(d.ChangedColumns) > 0 {
+			line = answer.Textf("%v (%v)", line, command.DescribeChangedColumns(d.ChangedColumns))
 		}
-		lines = append(lines, answer.Textf("%v: %s", tableNameSpan(d.Table), counts))
+		lines = append(lines, line)
 	}
 	return lines
 }
@@ -287,14 +303,14 @@ func (r restoreCard) describeUncomparedTables() (lines []answer.Text) {
 func (r restoreCard) describeRecoverySteps() (lines []answer.Text) {
 	for _, d := range r.Differences {
 		call := command.RestoreRowsInfo.Call(r.plan.CopyName, r.plan.Alias)
-		call.Args[command.TableArg] = command.FormatQuotedName(cmp.Or(d.RenamedFrom, d.Table))
+		call.Args[command.TableArg] = command.FormatQuotedName(d.NameInCopy())
 
 		switch {
 		case d.IsDropped:
 			lines = append(lines, answer.Textf("To get the rows of %v back, create it again with a migration. Then use %v.",
 				tableNameSpan(d.Table), answer.LiteralSpan("/db "+command.FormatCall(call))))
 		case len(d.DroppedColumns) > 0:
-			call.Args[command.ColumnsArg] = strings.Join(namesOfDroppedColumns(d), ",")
+			call.Args[command.ColumnsArg] = command.JoinColumnNames(namesOfDroppedColumns(d))
 			lines = append(lines, answer.Textf("To get %v back, run %v in a migration. Then use %v.", joinLiteralNames(namesOfDroppedColumns(d)),
 				answer.LiteralSpan(formatAddColumns(d)), answer.LiteralSpan("/db "+command.FormatCall(call))))
 		}

@@ -142,7 +142,7 @@ func (s Service) ReadHistoryOfCopy(
 // FindLosses finds what the database lacks of a copy. ConnectToCopy explains the name and the host, and
 // tablerows.CopyConnection the last file node.
 func (s Service) FindLosses(
-	ctx context.Context, database, copyName, copyHost string, lastFileNode int64,
+	ctx context.Context, database, copyName, copyHost string, lastFileNode int64, scope tablerows.Scope,
 ) (losses tablerows.Losses, _ error) {
 	source, err := s.ConnectToCopy(ctx, database, copyName, copyHost)
 	if err != nil {
@@ -151,7 +151,7 @@ func (s Service) FindLosses(
 	defer source.Close(context.WithoutCancel(ctx))
 
 	source.LastFileNode = lastFileNode
-	_, err = s.RunReadOnly(ctx, database, tablerows.StoreResult(&losses, source.FindLosses()))
+	_, err = s.RunReadOnly(ctx, database, tablerows.StoreResult(&losses, source.FindLosses(scope)))
 	return losses, err
 }
 

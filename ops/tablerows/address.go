@@ -10,6 +10,8 @@ import (
 	"strconv"
 
 	"github.com/jackc/pgx/v5/pgtype"
+
+	"github.com/dbbot/dbbot/ops"
 )
 
 // A restore may concern millions of rows. So their keys and values stay in the database, and dbbot remembers only where
@@ -50,14 +52,30 @@ func (r rowAddress) compare(other rowAddress) int {
 // rowsAtAddressesSQL returns a FROM clause for the rows of a table whose addresses are in $1 and $2. The rows are t,
 // and given.place is their position in these arrays.
 func rowsAtAddressesSQL(tableName string) string {
-	const rowsSQL = `ROWS FROM (pg_catalog.unnest($1::oid[]), pg_catalog.unnest($2::tid[]))
+	return buildRowsAtAddressesSQL(tableName, "$1", "$2")
+}
+
+// rowsAtListedAddressesSQL is rowsAtAddressesSQL for a script, which has no parameters.
+func rowsAtListedAddressesSQL(tableName string, addresses []rowAddress) string {
+	partitions, places := formatAddresses(addresses)
+	return buildRowsAtAddressesSQL(tableName, ops.QuoteLiteral(partitions), ops.QuoteLiteral(places))
+}
+
+func buildRowsAtAddressesSQL(tableName, partitionsSQL, placesSQL string) string {
+	const rowsSQL = `ROWS FROM (pg_catalog.unnest(%s::oid[]), pg_catalog.unnest(%s::tid[]))
 			WITH ORDINALITY given (part, address, place),
 		LATERAL (SELECT * FROM %s t WHERE t.ctid = given.address AND t.tableoid = given.part OFFSET 0) t`
-	return fmt.Sprintf(rowsSQL, tableName)
+	return fmt.Sprintf(rowsSQL, partitionsSQL, placesSQL, tableName)
 }
 
 // encodeAddresses returns the parameters of rowsAtAddressesSQL.
 func encodeAddresses(addresses []rowAddress) []any {
+	partitions, places := formatAddresses(addresses)
+	return []any{partitions, places}
+}
+
+// formatAddresses returns two arrays as text.
+func formatAddresses(addresses []rowAddress) (string, string) {
 	partitions := []byte("{")
 	places := []byte("{")
 	for i, address := range addresses {
@@ -69,7 +87,7 @@ func encodeAddresses(addresses []rowAddress) []any {
 		partitions = strconv.AppendUint(partitions, uint64(address.partition), 10)
 		places = fmt.Appendf(places, `"(%d,%d)"`, address.block, address.offset)
 	}
-	return []any{string(partitions) + "}", string(places) + "}"}
+	return string(partitions) + "}", string(places) + "}"
 }
 
 const addressesPerWord = 64

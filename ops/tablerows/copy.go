@@ -1,6 +1,7 @@
 package tablerows
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -26,6 +27,8 @@ type CopyConnection struct {
 	LaterFiles []LaterFile // in the order in which they ran; only a preview reads them
 
 	pageRows int // 0 for defaultPageRows
+
+	maxValueBytes int64 // 0 for MaxValueBytes
 }
 
 func (c CopyConnection) Close(ctx context.Context) { _ = c.Conn.Close(ctx) }
@@ -67,11 +70,14 @@ type TableDifference struct {
 	Table     string
 	IsRelated bool // it is not selected, and dbbot compared only its rows that refer to missing rows
 
-	MissingRows      int64    // the copy has these selected rows, and the live table does not
-	ChangedRows      int64    // both have these selected rows, with different values
-	ClearedRows      int64    // rows whose reference to a missing row was cleared when that row was deleted
-	StillChangedRows int64    // rows that will have other values than in the copy afterwards
-	SampleKeys       []string // of the first changed rows, if the keys say nothing about people
+	MissingRows      int64 // the copy has these selected rows, and the live table does not
+	ChangedRows      int64 // both have these selected rows, with different values
+	ClearedRows      int64 // rows whose reference to a missing row was cleared when that row was deleted
+	StillChangedRows int64 // rows that will have other values than in the copy afterwards
+
+	// ChangedColumns is set unless the changed rows get their old values. The column with most changes comes first.
+	ChangedColumns []ChangedColumn
+	IsUnreferenced bool // no other table has a foreign key to it
 
 	SkipReason     string          // half a sentence: why dbbot could not compare the table; empty if it did
 	IsDropped      bool            // only the copy has the table
@@ -90,6 +96,14 @@ type TableDifference struct {
 func (t TableDifference) MayHaveRenamedColumns() bool {
 	return len(t.DroppedColumns) > 0 && len(t.AddedColumns) > 0
 }
+
+// ReturnsAlone reports whether rows of a selected table return, and no foreign key can lead to rows of other tables.
+func (t TableDifference) ReturnsAlone() bool {
+	return !t.IsRelated && t.IsUnreferenced && t.MissingRows > 0
+}
+
+// NameInCopy returns the name by which a Selection finds the table.
+func (t TableDifference) NameInCopy() string { return cmp.Or(t.RenamedFrom, t.Table) }
 
 type DroppedColumn struct{ Name, Type string }
 
@@ -191,6 +205,9 @@ func (c *comparison) addRemainingDifferences(result *ChangeResult) {
 		if isWritten && hasWholeRows && difference.MayHaveRenamedColumns() {
 			result.Incomplete = append(result.Incomplete, difference)
 		}
+		if isWritten && c.selection.Table != "" && difference.ReturnsAlone() {
+			result.Unreferenced = append(result.Unreferenced, pair.Table)
+		}
 		if isWritten && difference.HasLostRowSecurity && !slices.Contains(result.Unprotected, pair.Table) {
 			result.Unprotected = append(result.Unprotected, pair.Table)
 		}
@@ -206,6 +223,8 @@ type comparison struct {
 	maxRows      int // that may differ in one table
 
 	authTables []string // of Supabase's service Auth, without their schema
+
+	withNewNames []*table // see readTablesWithNewNames
 }
 
 // compareWith begins a transaction in the copy, which the caller must end.
@@ -215,15 +234,9 @@ func (c CopyConnection) compareWith(ctx context.Context, live *catalog, selectio
 		return nil, err
 	}
 
-	for _, pair := range compared.pairs {
-		if pair.SkipReason != "" {
-			continue
-		}
-		if err := compared.compareTable(ctx, pair, len(compared.pairs) == 1); err != nil {
-			return nil, err
-		}
+	if err := compared.compareSelection(ctx); err != nil {
+		return nil, err
 	}
-
 	if err := compared.addRelatedRows(ctx); err != nil {
 		return nil, err
 	}

@@ -1,6 +1,8 @@
 package tablerows
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -9,154 +11,156 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
-// rowDigest has the key of a row and hashes of its values.
-type rowDigest struct {
-	address       rowAddress
-	key           string
-	chosen, other string // of the selected columns, and of the rest
-	isSelected    bool   // by the condition
-}
-
-// digestReader reads the rows of a table in the order of their keys.
-type digestReader struct {
-	rows   pgx.Rows
-	row    rowDigest
-	hasRow bool
-}
-
-// digestsSQL selects the fields of rowDigest.
-const digestsSQL = `SELECT * FROM (
-		SELECT %[1]s.tableoid, %[1]s.ctid, %[2]s::text AS key, %[3]s, %[4]s, (%[5]s) IS TRUE FROM %[6]s %[1]s
-	) digests
-	ORDER BY key COLLATE "C"`
-
-// openDigests reads the rows with the given keys, or all rows if keys is nil. Advancing returns its errors.
-func (t *tablePair) openDigests(ctx context.Context, conn *pgx.Conn, of *table, conditionSQL string, keys []string) *digestReader {
-	alias := of.BareName // a condition may use it
-	buildQuery := func(fromSQL string) string {
-		return fmt.Sprintf(digestsSQL, connect.QuoteIdent(alias), of.objectSQL(alias, of.KeyColumns),
-			of.digestSQL(alias, t.changedColumns), of.digestSQL(alias, withoutNames(t.columns, t.changedColumns)),
-			conditionSQL, fromSQL)
-	}
-
-	if keys != nil {
-		sql := buildQuery("(SELECT t.* FROM " + of.rowsWithKeysSQL() + ")")
-		return &digestReader{rows: byLookups.query(ctx, conn, sql, keys)}
-	}
-
-	rows, _ := conn.Query(ctx, connect.MarkOwnQuery(buildQuery(of.Name)))
-	return &digestReader{rows: rows}
-}
-
-// digestSQL returns SQL for one hash of some values of a row.
-func (t *table) digestSQL(alias string, columns []string) string {
-	if len(columns) == 0 {
-		return "''"
-	}
-
-	texts := joinWithCommas(columns, func(name string) string { return t.textSQL(alias, name) })
-	return "pg_catalog.md5(ARRAY[" + texts + "]::text)"
-}
-
-func (d *digestReader) advance() error {
-	d.hasRow = d.rows.Next()
-	if !d.hasRow {
-		return d.rows.Err()
-	}
-	return d.rows.Scan(d.row.address.scanTargets(&d.row.key, &d.row.chosen, &d.row.other, &d.row.isSelected)...)
-}
-
-// seek advances to the row with a key. It returns nil if there is none.
-func (d *digestReader) seek(key string) (*rowDigest, error) {
-	for d.hasRow && d.row.key < key {
-		if err := d.advance(); err != nil {
-			return nil, err
+// compareSelection finds the selected rows that differ. Of the only selected table, it may compare just the first page.
+func (c *comparison) compareSelection(ctx context.Context) error {
+	var pairs []*tablePair
+	for _, pair := range c.listComparablePairs() {
+		if err := c.applySelection(ctx, pair); err != nil {
+			return err
+		}
+		if len(pair.changedColumns) > 0 {
+			pairs = append(pairs, pair)
 		}
 	}
-	if !d.hasRow || d.row.key != key {
-		return nil, nil
+
+	isNarrowed := len(c.selection.Columns) > 0 || c.selection.Condition != ""
+	if isNarrowed && len(c.pairs) == 1 && len(pairs) == 1 {
+		return c.compareSelectedRows(ctx, pairs[0])
 	}
-	return &d.row, nil
+	return c.compareAllRows(ctx, pairs...)
 }
 
-// compareTable finds the selected rows that differ. Of the only selected table, it may compare just the first page.
-func (c *comparison) compareTable(ctx context.Context, pair *tablePair, isOnlyTable bool) (err error) {
+func (c *comparison) listComparablePairs() []*tablePair {
+	return ops.Filter(c.pairs, func(pair *tablePair) bool { return pair.SkipReason == "" })
+}
+
+// applySelection chooses the columns and rows of a table that dbbot compares.
+func (c *comparison) applySelection(ctx context.Context, pair *tablePair) (err error) {
 	pair.changedColumns, err = pair.chooseColumns(c.selection.Columns)
 	if err != nil || len(pair.changedColumns) == 0 {
 		return err
 	}
-	pair.liveConditionSQL, pair.copyConditionSQL, err = c.buildConditions(ctx, pair)
-	if err != nil {
-		return err
-	}
 
-	isNarrowed := len(c.selection.Columns) > 0 || c.selection.Condition != ""
-	if isOnlyTable && isNarrowed {
-		return c.compareSelectedRows(ctx, pair)
+	if c.selection.IncludeChanged || len(c.selection.Columns) > 0 {
+		pair.exactColumns = pair.changedColumns
 	}
-	return c.compareRows(ctx, pair, nil)
+	pair.countedColumns = withoutNames(pair.columns, slices.Concat(pair.exactColumns, pair.copied.KeyColumns))
+
+	pair.liveConditionSQL, pair.copyConditionSQL, err = c.buildConditions(ctx, pair)
+	return err
 }
 
-// compareRows reads both tables in the order of their keys, and sorts the rows that differ into the pair's sets. It reads all rows
-// if keys is nil.
-func (c *comparison) compareRows(ctx context.Context, pair *tablePair, keys []string) (err error) {
-	copied := pair.openDigests(ctx, c.copied.conn, pair.copied, pair.copyConditionSQL, keys)
-	defer copied.rows.Close()
-	live := pair.openDigests(ctx, c.live.conn, pair.live, pair.liveConditionSQL, keys)
-	defer live.rows.Close()
+// maxTablesInScript keeps a script at about a megabyte, also if the tables have dozens of columns.
+const maxTablesInScript = 200
+
+// compareAllRows needs one round trip to each database for many tables.
+func (c *comparison) compareAllRows(ctx context.Context, pairs ...*tablePair) error {
+	for chunk := range slices.Chunk(pairs, maxTablesInScript) {
+		var copiedQueries, liveQueries []string
+		for _, pair := range chunk {
+			copiedQueries = append(copiedQueries, pair.allDigestsSQL(pair.copied, pair.copyConditionSQL))
+			liveQueries = append(liveQueries, pair.allDigestsSQL(pair.live, pair.liveConditionSQL))
+		}
+
+		copied := sendScript(ctx, c.copied.conn, copiedQueries)
+		live := sendScript(ctx, c.live.conn, liveQueries)
+		err := c.compareResults(chunk, copied, live)
+		if err := cmp.Or(err, copied.close(), live.close()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *comparison) compareResults(pairs []*tablePair, copied, live scriptResults) error {
+	for _, pair := range pairs {
+		copiedRows, err := copied.readNextRows()
+		if err != nil {
+			return err
+		}
+		liveRows, err := live.readNextRows()
+		if err != nil {
+			return err
+		}
+
+		if err := c.compareDigests(pair, copiedRows, liveRows); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// compareKeys compares the rows with some keys.
+func (c *comparison) compareKeys(ctx context.Context, pair *tablePair, keys []string) error {
+	if len(keys) == 0 {
+		return nil
+	}
+
+	copied := byLookups.query(ctx, c.copied.conn, pair.keyDigestsSQL(pair.copied, pair.copyConditionSQL), keys)
+	live := byLookups.query(ctx, c.live.conn, pair.keyDigestsSQL(pair.live, pair.liveConditionSQL), keys)
+	return c.compareDigests(pair, copied, live)
+}
+
+// compareDigests reads both tables in the order of their keys, and sorts the rows that differ into the pair's sets.
+func (c *comparison) compareDigests(pair *tablePair, copiedRows, liveRows pgx.Rows) (err error) {
+	defer copiedRows.Close()
+	defer liveRows.Close()
+
+	copied := digestReader{rows: copiedRows}
+	live := digestReader{rows: liveRows}
 	if err := live.advance(); err != nil {
 		return err
 	}
 
-	var changedRows int
-	var firstChangedKeys []string
+	pair.ChangedRows = 0
+	pair.changesByColumn = map[string]int64{}
 	for err = copied.advance(); err == nil && copied.hasRow; err = copied.advance() {
 		pair.copiedRows++
 		now, err := live.seek(copied.row.key)
 		if err != nil {
 			return err
 		}
-		if pair.addRow(copied.row, now, c.selection) {
-			changedRows++
-			if len(firstChangedKeys) < maxSampleKeys {
-				firstChangedKeys = append(firstChangedKeys, copied.row.key)
-			}
-		}
-		if pair.missing.count+changedRows > c.maxRows {
+
+		pair.addRow(copied.row, now, c.selection)
+		if pair.missing.count+int(pair.ChangedRows) > c.maxRows {
 			return tooManyDifferencesError(pair.Table)
 		}
 	}
-
-	pair.ChangedRows = int64(changedRows)
-	pair.SampleKeys = pair.live.formatSampleKeys(firstChangedKeys, false)
 	return err
 }
 
-// addRow reports whether a row is selected and has changed. now is nil if the row is missing.
-func (t *tablePair) addRow(was rowDigest, now *rowDigest, selection Selection) (isChanged bool) {
+// addRow takes nil for now if the row is missing.
+func (t *tablePair) addRow(was rowDigest, now *rowDigest, selection Selection) {
 	if now == nil {
 		if was.isSelected {
 			t.missing.add(was.address)
 		}
-		return false
+		return
 	}
 
-	differs := now.chosen != was.chosen
-	isChanged = differs && now.isSelected
-	returns := isChanged && selection.IncludeChanged
+	differsInExact := now.exact != was.exact
+	differsInCounted := !bytes.Equal(now.counted, was.counted)
+	returns := differsInExact && now.isSelected && selection.IncludeChanged
 	if returns {
 		t.changed.add(was.address)
 	}
 
-	staysChanged := differs && !returns || now.other != was.other
+	staysChanged := differsInExact && !returns || differsInCounted
 	if staysChanged && t.stillChanged.count < maxCopiedRows {
 		t.stillChanged.add(was.address)
 	}
-	return isChanged
+
+	switch {
+	case !now.isSelected:
+	case differsInExact:
+		t.ChangedRows++
+	case differsInCounted && len(t.exactColumns) == 0:
+		t.ChangedRows++
+		t.countChangedColumns(was, *now)
+	}
 }
 
 func tooManyDifferencesError(table string) error {

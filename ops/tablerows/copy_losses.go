@@ -3,7 +3,6 @@ package tablerows
 import (
 	"cmp"
 	"context"
-	"errors"
 	"math"
 	"slices"
 
@@ -29,6 +28,10 @@ type Losses struct {
 	DroppedTables  []string    // that have rows in the copy
 	Uncompared     []UncomparedTable
 
+	// Differing has each table that differs, or whose values were too large. The one with most differences comes first.
+	Differing      []DifferingTable
+	ComparedTables int // including those that were dropped or could not be compared
+
 	IsReset   bool // most tables were dropped, or created again without their rows
 	IsEmptied bool // most tables have lost nearly all rows
 }
@@ -39,12 +42,34 @@ type UncomparedTable struct {
 	FewerRows     int64 // than in the copy
 }
 
-// FindLosses returns a function that compares the keys of all tables. Unlike numbers of rows, keys also show a loss in
-// a table that has grown since.
-func (c CopyConnection) FindLosses() func(context.Context, *pgx.Conn) (Losses, error) {
+// DifferingTable has counts, but no keys and no values.
+type DifferingTable struct {
+	TableDifference
+	CopiedRows        int64
+	AreValuesCompared bool
+	IsShortLived      bool
+}
+
+func (d DifferingTable) Differs() bool {
+	return d.MissingRows+d.ChangedRows > 0 || len(d.DroppedColumns) > 0
+}
+
+// Scope says what FindLosses compares. Its zero value means the keys of all tables.
+type Scope struct {
+	Table      string // empty for all tables
+	WithValues bool   // of all tables, only as many as fit into MaxValueBytes
+}
+
+// MaxValueBytes is the size of the tables whose values one comparison of all tables reads. Keys are much faster to
+// read, and the search for missing rows must not fail because of large values.
+const MaxValueBytes = 1 << 30
+
+// FindLosses returns a function that compares the keys of tables. Unlike numbers of rows, keys also show a loss in a
+// table that has grown since.
+func (c CopyConnection) FindLosses(scope Scope) func(context.Context, *pgx.Conn) (Losses, error) {
 	return withComparisonTimeout(func(ctx context.Context, live *catalog) (losses Losses, _ error) {
 		defer connect.DiscardTransaction(ctx, c.Conn)
-		compared, err := c.compareAllKeys(ctx, live)
+		compared, err := c.compareScope(ctx, live, scope)
 		if err != nil {
 			return losses, err
 		}
@@ -59,6 +84,8 @@ func (c CopyConnection) FindLosses() func(context.Context, *pgx.Conn) (Losses, e
 			return losses, err
 		}
 
+		losses.ComparedTables = len(compared.pairs)
+		losses.Differing = compared.listDifferingTables(scope)
 		losses.IsEmptied = compared.isEmptied()
 		losses.IsReset, err = compared.isReset(ctx)
 		if err != nil {
@@ -69,40 +96,118 @@ func (c CopyConnection) FindLosses() func(context.Context, *pgx.Conn) (Losses, e
 	})
 }
 
+// compareScope finds the missing and changed rows, however many they are.
+func (c CopyConnection) compareScope(ctx context.Context, live *catalog, scope Scope) (*comparison, error) {
+	compared, err := c.pairSelectedTables(ctx, live, Selection{Table: scope.Table})
+	if err != nil {
+		return nil, err
+	}
+	compared.maxRows = math.MaxInt
+
+	pairs := compared.listComparablePairs()
+	for _, pair := range pairs {
+		pair.liveConditionSQL = "true"
+		pair.copyConditionSQL = "true"
+	}
+
+	withValues, err := compared.chooseTablesWithValues(ctx, scope)
+	if err != nil {
+		return nil, err
+	}
+	for _, pair := range withValues {
+		pair.countedColumns = pair.listValueColumns()
+	}
+	return compared, compared.compareAllRows(ctx, pairs...)
+}
+
+func (t *tablePair) listValueColumns() []string { return withoutNames(t.columns, t.copied.KeyColumns) }
+
+// chooseTablesWithValues begins with the smallest table.
+func (c *comparison) chooseTablesWithValues(ctx context.Context, scope Scope) ([]*tablePair, error) {
+	if !scope.WithValues {
+		return nil, nil
+	}
+	pairs := c.listComparablePairs()
+	if scope.Table != "" {
+		return pairs, nil
+	}
+
+	tables := ops.Map(pairs, func(p *tablePair) *table { return p.copied })
+	sizes, err := queryNumbers(ctx, c.copied.conn, tables, (*table).bytesSQL)
+	if err != nil {
+		return nil, err
+	}
+	slices.SortStableFunc(pairs, func(a, b *tablePair) int { return cmp.Compare(sizes[a.copied], sizes[b.copied]) })
+
+	remainingBytes := cmp.Or(c.source.maxValueBytes, MaxValueBytes)
+	for i, pair := range pairs {
+		remainingBytes -= sizes[pair.copied]
+		if remainingBytes < 0 {
+			return pairs[:i], nil
+		}
+	}
+	return pairs, nil
+}
+
+func (c *comparison) listDifferingTables(scope Scope) (tables []DifferingTable) {
+	for _, pair := range c.listComparablePairs() {
+		table := DifferingTable{
+			TableDifference:   pair.summarize(),
+			CopiedRows:        pair.copiedRows,
+			AreValuesCompared: len(pair.countedColumns) == len(pair.listValueColumns()),
+			IsShortLived:      pair.isShortLived(),
+		}
+
+		isTooLarge := scope.WithValues && !table.AreValuesCompared
+		if table.Differs() || isTooLarge {
+			tables = append(tables, table)
+		}
+	}
+
+	slices.SortStableFunc(tables, func(a, b DifferingTable) int {
+		byRows := cmp.Compare(b.MissingRows+b.ChangedRows, a.MissingRows+a.ChangedRows)
+		return cmp.Or(compareFalseFirst(a.IsShortLived, b.IsShortLived), byRows)
+	})
+	return tables
+}
+
 // addSkippedTables counts the rows of the tables whose keys dbbot could not compare.
 func (c *comparison) addSkippedTables(ctx context.Context, losses *Losses) error {
-	for _, pair := range c.pairs {
-		if pair.SkipReason == "" {
+	skipped := ops.Filter(c.pairs, func(p *tablePair) bool { return p.SkipReason != "" })
+
+	var copiedTables, liveTables []*table
+	for _, pair := range skipped {
+		if !pair.copied.CanRead || !pair.IsDropped && !pair.live.CanRead {
 			continue
 		}
+		copiedTables = append(copiedTables, pair.copied)
+		if !pair.IsDropped {
+			liveTables = append(liveTables, pair.live)
+		}
+	}
 
-		var copiedRows, liveRows int64
-		var copiedErr, liveErr error
-		if pair.copied.CanRead && (pair.IsDropped || pair.live.CanRead) {
-			copiedRows, copiedErr = pair.copied.countRows(ctx, c.copied.conn)
-		}
-		if copiedRows > 0 && !pair.IsDropped {
-			liveRows, liveErr = pair.live.countRows(ctx, c.live.conn)
-		}
-		if err := errors.Join(copiedErr, liveErr); err != nil {
-			return err
-		}
+	copiedRows, err := queryNumbers(ctx, c.copied.conn, copiedTables, (*table).countRowsSQL)
+	if err != nil {
+		return err
+	}
+	liveRows, err := queryNumbers(ctx, c.live.conn, liveTables, (*table).countRowsSQL)
+	if err != nil {
+		return err
+	}
 
+	for _, pair := range skipped {
 		switch {
 		case !pair.IsDropped:
-			uncompared := UncomparedTable{pair.Table, pair.SkipReason, max(copiedRows-liveRows, 0)}
-			losses.Uncompared = append(losses.Uncompared, uncompared)
-		case copiedRows > 0:
+			fewerRows := max(copiedRows[pair.copied]-liveRows[pair.live], 0)
+			losses.Uncompared = append(losses.Uncompared, UncomparedTable{pair.Table, pair.SkipReason, fewerRows})
+		case copiedRows[pair.copied] > 0:
 			losses.DroppedTables = append(losses.DroppedTables, pair.Table)
 		}
 	}
 	return nil
 }
 
-func (t *table) countRows(ctx context.Context, conn *pgx.Conn) (rows int64, err error) {
-	err = conn.QueryRow(ctx, connect.MarkOwnQuery("SELECT pg_catalog.count(*) FROM "+t.Name)).Scan(&rows)
-	return rows, err
-}
+func (t *table) countRowsSQL() string { return "SELECT pg_catalog.count(*) FROM " + t.Name }
 
 // minEmptiedShare allows for new rows that have the keys of old ones.
 const minEmptiedShare = 0.9
@@ -139,102 +244,7 @@ func (c *comparison) isReset(ctx context.Context) (bool, error) {
 	return 2*emptiedTables > filledTables, nil
 }
 
-func (c *comparison) listTableLosses(ctx context.Context) (losses []TableLoss, _ error) {
-	for _, pair := range c.pairs {
-		first, err := c.selectRowsWithParents(ctx, pair)
-		if err != nil {
-			return nil, err
-		}
-		if first.count == 0 {
-			continue
-		}
-
-		related, err := c.countRelatedRows(ctx, missingRows{pair, first})
-		if err != nil {
-			return nil, err
-		}
-		losses = append(losses, TableLoss{pair.copied.Name, int64(first.count), related, pair.isShortLived()})
-	}
-
-	slices.SortStableFunc(losses, compareLosses)
-	return losses, nil
-}
-
-func compareLosses(a, b TableLoss) int {
-	switch {
-	case a.IsShortLived == b.IsShortLived:
-		return cmp.Compare(b.MissingRows+b.RelatedRows, a.MissingRows+a.RelatedRows)
-	case a.IsShortLived:
-		return 1
-	}
-	return -1
-}
-
 func (t *tablePair) isShortLived() bool {
 	earlierDeletions := t.live.Deletions - int64(t.missing.count)
 	return ownership.IsShortLived(t.live.Schema, t.live.BareName, t.copiedRows, earlierDeletions)
-}
-
-// compareAllKeys finds the missing rows of all tables, however many they are.
-func (c CopyConnection) compareAllKeys(ctx context.Context, live *catalog) (*comparison, error) {
-	compared, err := c.pairSelectedTables(ctx, live, Selection{})
-	if err != nil {
-		return nil, err
-	}
-	compared.maxRows = math.MaxInt
-
-	for _, pair := range compared.pairs {
-		if pair.SkipReason != "" {
-			continue
-		}
-
-		pair.columns = nil
-		pair.liveConditionSQL = "true"
-		pair.copyConditionSQL = "true"
-		if err := compared.compareRows(ctx, pair, nil); err != nil {
-			return nil, err
-		}
-	}
-	return compared, nil
-}
-
-// selectRowsWithParents returns the missing rows of a table that need no missing row of another table.
-func (c *comparison) selectRowsWithParents(ctx context.Context, pair *tablePair) (addressSet, error) {
-	rows := pair.missing.clone()
-	for _, f := range pair.copied.References {
-		parent := c.findPair(f.Parent)
-		if parent == nil || parent == pair || f.OnDelete.clears() || rows.count == 0 {
-			continue
-		}
-
-		orphans, err := linkToChildren(f, parent.copied, pair.copied).findAddresses(ctx, c.copied.conn, &parent.missing)
-		if err != nil {
-			return rows, err
-		}
-		for address := range orphans.all() {
-			rows.remove(address)
-		}
-	}
-	return rows, nil
-}
-
-// countRelatedRows counts the missing rows that could not have stayed without the first ones.
-func (c *comparison) countRelatedRows(ctx context.Context, first missingRows) (int64, error) {
-	visited := first.rows.clone()
-	err := followCopiedReferences([]missingRows{first}, func(parents missingRows, f foreignKey) (missingRows, error) {
-		children := missingRows{pair: c.findPair(f.Child)}
-		if children.pair == nil || children.pair.missing.count == 0 || f.OnDelete.clears() {
-			return children, nil
-		}
-
-		link := linkToChildren(f, parents.pair.copied, children.pair.copied)
-		referring, err := link.findAddresses(ctx, c.copied.conn, &parents.rows)
-		for address := range referring.all() {
-			if children.pair.missing.has(address) && visited.add(address) {
-				children.rows.add(address)
-			}
-		}
-		return children, err
-	})
-	return int64(visited.count - first.rows.count), err
 }

@@ -57,7 +57,7 @@ func TestFindLossesBeginsWithTableInWhichLargestDeletionBegan(t *testing.T) {
 		}
 
 		var losses tablerows.Losses
-		live.failOnError(loss, live.read(tablerows.StoreResult(&losses, from.FindLosses())))
+		live.failOnError(loss, live.read(tablerows.StoreResult(&losses, from.FindLosses(tablerows.Scope{}))))
 
 		got := ops.Map(losses.Tables, func(l tablerows.TableLoss) string {
 			return fmt.Sprintf("%s %d+%d", withoutPublic(l.Table), l.MissingRows, l.RelatedRows)
@@ -80,7 +80,7 @@ func TestFindLossesNamesEmptiedDroppedAndUncomparedTables(t *testing.T) {
 
 	for _, wantsEmptied := range []bool{false, true} {
 		var got tablerows.Losses
-		live.failOnError("find losses", live.read(tablerows.StoreResult(&got, from.FindLosses())))
+		live.failOnError("find losses", live.read(tablerows.StoreResult(&got, from.FindLosses(tablerows.Scope{}))))
 		hasTables := fmt.Sprint(got.DroppedTables) == "[public.dropped]" && got.Uncompared[0].FewerRows == 2
 		if !hasTables || got.IsEmptied != wantsEmptied {
 			t.Errorf("got %+v, want both tables, and emptied = %t", got, wantsEmptied)
@@ -114,7 +114,7 @@ func TestFindLossesTellsResetFromDeletion(t *testing.T) {
 		live.exec(loss)
 
 		var losses tablerows.Losses
-		live.failOnError(loss, live.read(tablerows.StoreResult(&losses, from.FindLosses())))
+		live.failOnError(loss, live.read(tablerows.StoreResult(&losses, from.FindLosses(tablerows.Scope{}))))
 		if got := fmt.Sprint(losses.IsReset, losses.DroppedColumns); got != want {
 			t.Errorf("%s: got the reset and the dropped columns %s, want %s", loss, got, want)
 		}

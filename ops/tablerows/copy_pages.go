@@ -34,7 +34,7 @@ func (c *comparison) compareSelectedRows(ctx context.Context, pair *tablePair) e
 	case err != nil:
 		return err
 	case !isLarge:
-		return c.compareRows(ctx, pair, nil)
+		return c.compareAllRows(ctx, pair)
 	case len(c.selection.Columns) > 0 && !containsAny(pair.changedColumns, pair.live.referencedColumns()):
 		if pair.live.IsOwned { // so no trigger changes other columns
 			pair.live.onlyChangedColumns = pair.changedColumns
@@ -52,16 +52,9 @@ func (c *comparison) compareSelectedRows(ctx context.Context, pair *tablePair) e
 		return err
 	}
 	if max(len(liveKeys), len(copiedKeys)) > c.pageRows() {
-		return c.compareRows(ctx, pair, nil)
+		return c.compareAllRows(ctx, pair)
 	}
 	return c.compareKeys(ctx, pair, sortedUnique(slices.Concat(liveKeys, copiedKeys)))
-}
-
-func (c *comparison) compareKeys(ctx context.Context, pair *tablePair, keys []string) error {
-	if len(keys) == 0 {
-		return nil
-	}
-	return c.compareRows(ctx, pair, keys)
 }
 
 // compareNextPage replaces the pair's differences by those of the next live rows that meet the condition.

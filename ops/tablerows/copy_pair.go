@@ -2,6 +2,7 @@ package tablerows
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
@@ -26,6 +27,10 @@ type tablePair struct {
 
 	clearedByColumn map[string]*addressSet
 	copiedRows      int64 // that dbbot has compared
+
+	exactColumns    []string         // whose values may be overwritten; one long hash covers them
+	countedColumns  []string         // the others that dbbot compares; each has a short hash
+	changesByColumn map[string]int64 // the selected rows that differ in each of countedColumns
 
 	changedColumns                     []string
 	liveConditionSQL, copyConditionSQL string // select changed rows, and missing rows
@@ -123,6 +128,10 @@ func (t *tablePair) summarize() TableDifference {
 	difference.MissingRows = int64(t.missing.count)
 	difference.ClearedRows = int64(t.cleared.count)
 	difference.StillChangedRows = int64(t.stillChanged.count)
+	difference.ChangedColumns = t.listChangedColumns()
+	difference.IsUnreferenced = !slices.ContainsFunc(t.copied.ReferredBy, func(f foreignKey) bool {
+		return f.Child != t.copied.OID
+	})
 	return difference
 }
 

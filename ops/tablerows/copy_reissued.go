@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
@@ -27,11 +29,15 @@ const (
 // ErrReissuedKeys is the cause of a refusal: rows of a live table have the ids of other rows of the copy.
 var ErrReissuedKeys = errors.New("ids were issued twice")
 
+// maxSamplesInScript limits the memory for samples, which have whole rows.
+const maxSamplesInScript = 25
+
 // checkKeysNotReissued refuses to restore rows in a table whose ids were issued twice, and rows that refer to such a table.
 func (c *comparison) checkKeysNotReissued(ctx context.Context) error {
-	compared, isChecked := c.pairs, map[*tablePair]bool{}
+	compared := c.pairs
 	defer func() { c.pairs = compared }() // the card does not list the tables to which rows only refer
 
+	var checked []*tablePair
 	for _, pair := range compared {
 		var written []string
 		switch {
@@ -43,19 +49,33 @@ func (c *comparison) checkKeysNotReissued(ctx context.Context) error {
 			continue
 		}
 
-		if err := c.checkTableAndParents(ctx, pair, written, isChecked); err != nil {
+		if err := c.addTableAndParents(ctx, pair, written, &checked); err != nil {
+			return err
+		}
+	}
+
+	samples, err := c.listSamples(ctx, checked)
+	if err != nil {
+		return err
+	}
+	for chunk := range slices.Chunk(samples, maxSamplesInScript) {
+		if err := c.checkSamples(ctx, chunk); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// checkTableAndParents also checks the tables to which the written columns or the key refer.
-func (c *comparison) checkTableAndParents(ctx context.Context, pair *tablePair, written []string, isChecked map[*tablePair]bool) error {
-	wasChecked := isChecked[pair]
-	isChecked[pair] = true
+// addTableAndParents also adds the tables to which the written columns or the key refer.
+func (c *comparison) addTableAndParents(
+	ctx context.Context, pair *tablePair, written []string, checked *[]*tablePair,
+) error {
+	wasChecked := slices.Contains(*checked, pair)
 	if pair.SkipReason != "" || wasChecked && written == nil {
 		return nil
+	}
+	if !wasChecked {
+		*checked = append(*checked, pair)
 	}
 
 	for _, f := range pair.copied.References {
@@ -66,47 +86,84 @@ func (c *comparison) checkTableAndParents(ctx context.Context, pair *tablePair, 
 		if err != nil {
 			return err
 		}
-		if err := c.checkTableAndParents(ctx, parent, nil, isChecked); err != nil {
+		if err := c.addTableAndParents(ctx, parent, nil, checked); err != nil {
 			return err
-		}
-	}
-
-	if wasChecked {
-		return nil
-	}
-	return c.checkSequences(ctx, pair)
-}
-
-func (c *comparison) checkSequences(ctx context.Context, pair *tablePair) error {
-	columns, err := listNumberedColumns(ctx, c.live.conn, pair.Table)
-	if err != nil {
-		return err
-	}
-
-	for _, column := range columns {
-		isID := slices.Contains(slices.Concat(pair.live.KeyColumns, pair.live.referencedColumns()), column.Name)
-		if !isID || column.LastNumber == nil || !slices.Contains(pair.columns, column.Name) {
-			continue
-		}
-
-		sample, err := c.readNumberSample(ctx, pair, column)
-		if err != nil {
-			return err
-		}
-		if sample.hasReissuedNumbers() {
-			return &ops.Error{
-				Message: "New rows of " + ops.PrintableName(pair.live.BareName) + " have the ids of other rows in the copy, as after a reset. " +
-					"Restoring rows would mix old and new data. Nothing was changed.",
-				Hint:  "To go back to the copy's data, choose “Replace data” on the card of the copy. That removes the new rows.",
-				Cause: ErrReissuedKeys,
-			}
 		}
 	}
 	return nil
 }
 
+// listSamples returns an empty sample for each id that a sequence fills.
+func (c *comparison) listSamples(ctx context.Context, pairs []*tablePair) (samples []numberSample, _ error) {
+	buildSQL := func(pair *tablePair) string { return buildSequencesSQL(pair.Table) }
+	err := queryEach(ctx, c.live.conn, pairs, buildSQL, func(pair *tablePair, rows pgx.Rows) error {
+		columns, err := pgx.CollectRows(rows, pgx.RowToStructByPos[numberedColumn])
+		ids := slices.Concat(pair.live.KeyColumns, pair.live.referencedColumns())
+
+		for _, column := range columns {
+			if slices.Contains(ids, column.Name) && column.LastNumber != nil && slices.Contains(pair.columns, column.Name) {
+				samples = append(samples, c.newSample(pair, column))
+			}
+		}
+		return err
+	})
+	return samples, err
+}
+
+func (c *comparison) newSample(pair *tablePair, column numberedColumn) numberSample {
+	sample := numberSample{pair: pair, id: column, columns: withoutNames(pair.columns, pair.live.KeyColumns)}
+	sample.creationColumn, _ = ops.Find(sample.columns, func(name string) bool {
+		isKnownToDiffer := len(c.selection.Columns) > 0 && slices.Contains(pair.changedColumns, name)
+		isTime := strings.HasPrefix(pair.live.findColumn(name).Type, "timestamp")
+		return creationColumnName.MatchString(name) && isTime && !isKnownToDiffer
+	})
+	return sample
+}
+
+// checkSamples fills copies of the samples in three round trips.
+func (c *comparison) checkSamples(ctx context.Context, empty []numberSample) error {
+	lastFileNode, err := c.readLastFileNode(ctx)
+	if err != nil {
+		return err
+	}
+
+	samples := ops.Map(empty, func(sample numberSample) *numberSample {
+		sample.isNew = sample.id.FileNode > lastFileNode
+		return &sample
+	})
+	err = queryEach(ctx, c.copied.conn, samples, (*numberSample).copyStateSQL, (*numberSample).readCopyState)
+	if err != nil {
+		return err
+	}
+
+	samples = ops.Filter(samples, func(sample *numberSample) bool { return sample.lastInCopy != nil })
+	err = queryEach(ctx, c.live.conn, samples, (*numberSample).liveRowsSQL, (*numberSample).readLiveRows)
+	if err != nil {
+		return err
+	}
+	err = queryEach(ctx, c.copied.conn, samples, (*numberSample).copiedRowsSQL, (*numberSample).readCopiedRows)
+	if err != nil {
+		return err
+	}
+
+	reissued, isFound := ops.Find(samples, (*numberSample).hasReissuedNumbers)
+	if !isFound {
+		return nil
+	}
+	return &ops.Error{
+		Message: "New rows of " + ops.PrintableName(reissued.pair.live.BareName) + " have the ids of other rows " +
+			"in the copy, as after a reset. Restoring rows would mix old and new data. Nothing was changed.",
+		Hint:  "To go back to the copy's data, choose “Replace data” on the card of the copy. That removes the new rows.",
+		Cause: ErrReissuedKeys,
+	}
+}
+
 // numberSample has the rows with the last numbers that a live sequence has issued.
 type numberSample struct {
+	pair       *tablePair
+	id         numberedColumn
+	lastInCopy *int64 // nil if the table of the copy is empty
+
 	numbers      []string             // that both tables have, the last issued one first
 	live, copied map[string]rowValues // by number; copied also has its own last rows, which show how common a value is
 
@@ -119,51 +176,65 @@ type numberSample struct {
 
 var creationColumnName = lazyregexp.New(`(?i)creat|insert`)
 
-func (c *comparison) readNumberSample(ctx context.Context, pair *tablePair, column numberedColumn) (sample numberSample, err error) {
-	extreme, order, notAfter := "max", "DESC", "<="
-	if !column.IsAscending {
-		extreme, order, notAfter = "min", "ASC", ">="
-	}
-	number := rowColumnSQL(column.Name)
-
-	// Rows may have numbers that no sequence has issued, and the sequence of a provider's copy is ahead of the original.
-	const copyStateSQL = `SELECT pg_catalog.%s(%s)::bigint,
-		(SELECT last_value FROM pg_catalog.pg_sequences WHERE pg_catalog.format('%%I.%%I', schemaname, sequencename) = $1) FROM %s t`
-	var lastInTable, lastInSequence *int64
-	found := c.copied.conn.QueryRow(ctx, fmt.Sprintf(copyStateSQL, extreme, number, pair.copied.Name), column.Sequence)
-	if err := found.Scan(&lastInTable, &lastInSequence); err != nil || lastInTable == nil {
-		return sample, err
-	}
-	lastFileNode, err := c.readLastFileNode(ctx)
-	if err != nil {
-		return sample, err
-	}
-	sample.isNew = column.FileNode > lastFileNode
-	sample.isBehind = column.hasYetToIssue(lastInTable) && column.hasYetToIssue(lastInSequence)
-
-	lastRowsSQL := func(t *table, conditionSQL string) string {
-		return fmt.Sprintf("(SELECT %s::text, %s::text FROM %s t WHERE %s ORDER BY %[1]s %[5]s LIMIT %d)",
-			number, t.objectSQL("t", pair.columns), t.Name, conditionSQL, order, maxComparedNumbers)
-	}
-	isIssuedSQL := fmt.Sprintf("%s %s %d AND %[1]s %[2]s %[4]d", number, notAfter, *column.LastNumber, *lastInTable)
-	var numbers []string
-	liveRows, _ := c.live.conn.Query(ctx, connect.MarkOwnQuery(lastRowsSQL(pair.live, isIssuedSQL)))
-	numbers, sample.live, err = collectRowValues(liveRows)
-	if err != nil {
-		return sample, err
+// copyStateSQL selects the last number in the table of the copy, and that of its sequence. Rows may have numbers that
+// no sequence has issued, and the sequence of a provider's copy is ahead of the original.
+func (n *numberSample) copyStateSQL() string {
+	extreme := "max"
+	if !n.id.IsAscending {
+		extreme = "min"
 	}
 
-	sql := lastRowsSQL(pair.copied, number+" = ANY ($1::text[]::bigint[])") + " UNION ALL " + lastRowsSQL(pair.copied, "true")
-	copiedRows, _ := c.copied.conn.Query(ctx, sql, numbers)
-	_, sample.copied, err = collectRowValues(copiedRows)
+	const stateSQL = `SELECT pg_catalog.%s(%s)::bigint,
+			(SELECT last_value FROM pg_catalog.pg_sequences
+			WHERE pg_catalog.format('%%I.%%I', schemaname, sequencename) = %s)
+		FROM %s t`
+	return fmt.Sprintf(stateSQL, extreme, rowColumnSQL(n.id.Name), ops.QuoteLiteral(n.id.Sequence), n.pair.copied.Name)
+}
 
-	sample.numbers = ops.Filter(numbers, func(n string) bool { return sample.copied[n] != nil })
-	sample.columns = withoutNames(pair.columns, pair.live.KeyColumns)
-	sample.creationColumn, _ = ops.Find(sample.columns, func(name string) bool {
-		isKnownToDiffer := len(c.selection.Columns) > 0 && slices.Contains(pair.changedColumns, name)
-		return creationColumnName.MatchString(name) && strings.HasPrefix(pair.live.findColumn(name).Type, "timestamp") && !isKnownToDiffer
-	})
-	return sample, err
+func (n *numberSample) readCopyState(rows pgx.Rows) error {
+	var lastInSequence *int64
+	_, err := pgx.ForEachRow(rows, []any{&n.lastInCopy, &lastInSequence}, func() error { return nil })
+	n.isBehind = n.id.hasYetToIssue(n.lastInCopy) && n.id.hasYetToIssue(lastInSequence)
+	return err
+}
+
+func (n *numberSample) lastRowsSQL(of *table, conditionSQL string) string {
+	order := "DESC"
+	if !n.id.IsAscending {
+		order = "ASC"
+	}
+
+	const rowsSQL = "(SELECT %s::text, %s::text FROM %s t WHERE %s ORDER BY %[1]s %[5]s LIMIT %d)"
+	valuesSQL := of.objectSQL("t", n.pair.columns)
+	return fmt.Sprintf(rowsSQL, rowColumnSQL(n.id.Name), valuesSQL, of.Name, conditionSQL, order, maxComparedNumbers)
+}
+
+func (n *numberSample) liveRowsSQL() string {
+	notAfter := "<="
+	if !n.id.IsAscending {
+		notAfter = ">="
+	}
+
+	const isIssuedSQL = "%s %s %d AND %[1]s %[2]s %[4]d"
+	conditionSQL := fmt.Sprintf(isIssuedSQL, rowColumnSQL(n.id.Name), notAfter, *n.id.LastNumber, *n.lastInCopy)
+	return connect.MarkOwnQuery(n.lastRowsSQL(n.pair.live, conditionSQL))
+}
+
+func (n *numberSample) readLiveRows(rows pgx.Rows) (err error) {
+	n.numbers, n.live, err = collectRowValues(rows)
+	return err
+}
+
+func (n *numberSample) copiedRowsSQL() string {
+	numbersSQL := ops.QuoteLiteral("{" + strings.Join(n.numbers, ",") + "}")
+	isLiveSQL := rowColumnSQL(n.id.Name) + " = ANY (" + numbersSQL + "::bigint[])"
+	return n.lastRowsSQL(n.pair.copied, isLiveSQL) + " UNION ALL " + n.lastRowsSQL(n.pair.copied, "true")
+}
+
+func (n *numberSample) readCopiedRows(rows pgx.Rows) (err error) {
+	_, n.copied, err = collectRowValues(rows)
+	n.numbers = ops.Filter(n.numbers, func(number string) bool { return n.copied[number] != nil })
+	return err
 }
 
 // readLastFileNode returns the highest `relfilenode` that the live database had at the time of the copy.
@@ -175,7 +246,7 @@ func (c *comparison) readLastFileNode(ctx context.Context) (_ int64, err error) 
 	return c.source.LastFileNode, err
 }
 
-func (n numberSample) hasReissuedNumbers() bool {
+func (n *numberSample) hasReissuedNumbers() bool {
 	others := ops.Filter(n.numbers, n.isOtherRow)
 	if len(others) == 0 {
 		return false
@@ -192,14 +263,14 @@ func (n numberSample) hasReissuedNumbers() bool {
 }
 
 // isOtherRow reports whether the two rows with a number differ, and share no value that identifies a row.
-func (n numberSample) isOtherRow(number string) bool {
+func (n *numberSample) isOtherRow(number string) bool {
 	differing := n.live[number].differingColumns(n.copied[number], n.columns)
 	sharesIdentity := slices.ContainsFunc(withoutNames(n.columns, differing), func(name string) bool { return n.identifiesRow(number, name) })
 	return !sharesIdentity && len(withoutNames(differing, []string{n.creationColumn})) > 0
 }
 
 // identifiesRow reports whether a value of the copy is a creation time, or a text that no other row has. Numbers agree by chance.
-func (n numberSample) identifiesRow(number, column string) bool {
+func (n *numberSample) identifiesRow(number, column string) bool {
 	value := n.copied[number][column]
 	if value == nil || column == n.creationColumn {
 		return value != nil

@@ -11,16 +11,20 @@ import (
 type missingRows struct {
 	pair *tablePair
 	rows addressSet
+
+	origin *lossSearch // only while dbbot counts related rows
 }
 
 // addRelatedRows follows the copy's foreign keys from the missing rows, as their deletion did. It adds the missing rows that could
 // not have stayed without them, and the references that PostgreSQL has cleared. It does not add the missing rows to which they only
 // refer, because somebody may have deleted those on purpose.
 func (c *comparison) addRelatedRows(ctx context.Context) (err error) {
-	queue := ops.Map(c.pairs, func(p *tablePair) missingRows { return missingRows{p, p.missing.clone()} })
+	queue := ops.Map(c.pairs, func(p *tablePair) missingRows {
+		return missingRows{pair: p, rows: p.missing.clone()}
+	})
 	for len(queue) > 0 {
-		err = followCopiedReferences(queue, func(parents missingRows, f foreignKey) (missingRows, error) {
-			return c.addReferringRows(ctx, parents, f)
+		err = c.followReferences(ctx, queue, c.mayHaveUnknownRows, func(level []*reference) ([]missingRows, error) {
+			return c.addAllReferringRows(ctx, level)
 		})
 		if err != nil {
 			return err
@@ -34,31 +38,101 @@ func (c *comparison) addRelatedRows(ctx context.Context) (err error) {
 	return nil
 }
 
-// followCopiedReferences calls visit for each foreign key that refers to the rows, and then for the rows that visit
-// returns. visit must not return a row twice.
-func followCopiedReferences(queue []missingRows, visit func(missingRows, foreignKey) (missingRows, error)) error {
-	for ; len(queue) > 0; queue = queue[1:] {
-		parents := queue[0]
-		if parents.rows.count == 0 {
-			continue
+// reference is the search for the rows of the copy that refer to missing rows by one foreign key.
+type reference struct {
+	linkSearch
+	parents    missingRows
+	foreignKey foreignKey
+}
+
+// followReferences finds the rows that refer to missing rows by the wanted foreign keys, and then those that refer to
+// the rows that visit returns. Its round trips depend on the length of these chains, not on the number of tables. visit
+// must not return a row twice.
+func (c *comparison) followReferences(
+	ctx context.Context, queue []missingRows,
+	isWanted func(foreignKey) bool, visit func([]*reference) ([]missingRows, error),
+) error {
+	for len(queue) > 0 {
+		level, err := c.findReferences(ctx, queue, isWanted)
+		if err != nil {
+			return err
 		}
 
-		for _, f := range parents.pair.copied.ReferredBy {
-			children, err := visit(parents, f)
-			if err != nil {
-				return err
-			}
-			queue = append(queue, children)
+		queue, err = visit(level)
+		if err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// addReferringRows returns the rows that it has found to be missing too.
-func (c *comparison) addReferringRows(ctx context.Context, parents missingRows, f foreignKey) (missingRows, error) {
-	pair, referring, err := c.findReferringRows(ctx, parents, f)
-	if err != nil || pair == nil || pair.SkipReason != "" {
+// findReferences omits the tables of sign-ins. It finds no rows in a table that the role cannot read.
+func (c *comparison) findReferences(
+	ctx context.Context, queue []missingRows, isWanted func(foreignKey) bool,
+) (references []*reference, _ error) {
+	for _, parents := range queue {
+		for _, f := range parents.pair.copied.ReferredBy {
+			if parents.rows.count > 0 && isWanted(f) {
+				references = append(references, &reference{parents: parents, foreignKey: f})
+			}
+		}
+	}
+
+	childOIDs := ops.Map(references, func(r *reference) int64 { return r.foreignKey.Child })
+	children, err := c.copied.readTables(ctx, childOIDs)
+	if err != nil {
+		return nil, err
+	}
+
+	var searches []*linkSearch
+	for i, r := range references {
+		r.link = linkToChildren(r.foreignKey, r.parents.pair.copied, children[i])
+		r.origins = &r.parents.rows
+		if r.to.CanRead && !c.isSignInTable(r.to) {
+			searches = append(searches, &r.linkSearch)
+		}
+	}
+
+	references = ops.Filter(references, func(r *reference) bool { return !c.isSignInTable(r.to) })
+	return references, runLinkSearches(ctx, c.copied.conn, searches...)
+}
+
+// mayHaveUnknownRows is false if dbbot has compared all rows of the referring table, and no reference was cleared.
+func (c *comparison) mayHaveUnknownRows(f foreignKey) bool {
+	known := c.findPair(f.Child)
+	hasAllMissingRows := known != nil && !known.IsRelated && c.selection.Condition == ""
+	return !hasAllMissingRows || f.OnDelete.clears()
+}
+
+// addAllReferringRows returns the rows that it has found to be missing too.
+func (c *comparison) addAllReferringRows(ctx context.Context, level []*reference) (added []missingRows, _ error) {
+	level = ops.Filter(level, func(r *reference) bool { return r.found.count > 0 || !r.to.CanRead })
+	names := ops.Map(level, func(r *reference) string { return r.to.Name })
+	if err := c.live.readNamedTables(ctx, names); err != nil {
+		return nil, err
+	}
+
+	for _, r := range level {
+		children, err := c.addReferringRows(ctx, r.foreignKey, r.found)
+		if err != nil {
+			return nil, err
+		}
+		if children.rows.count > 0 {
+			added = append(added, children)
+		}
+	}
+	return added, nil
+}
+
+func (c *comparison) addReferringRows(ctx context.Context, f foreignKey, referring addressSet) (missingRows, error) {
+	pair, err := c.pairTable(ctx, f.Child)
+	if err != nil || pair.SkipReason != "" {
 		return missingRows{}, err
+	}
+	for address := range referring.all() {
+		if pair.missing.has(address) {
+			referring.remove(address)
+		}
 	}
 
 	var comparedColumns, clearedHashes []string
@@ -87,40 +161,6 @@ func (c *comparison) addReferringRows(ctx context.Context, parents missingRows, 
 		err = tooManyDifferencesError(pair.Table)
 	}
 	return children, err
-}
-
-// findReferringRows returns the rows that refer to the parents, and are not known to be missing. The pair is nil if no
-// row refers to them.
-func (c *comparison) findReferringRows(
-	ctx context.Context, parents missingRows, f foreignKey,
-) (_ *tablePair, referring addressSet, _ error) {
-	known := c.findPair(f.Child)
-	hasAllMissingRows := known != nil && !known.IsRelated && c.selection.Condition == ""
-	if hasAllMissingRows && !f.OnDelete.clears() {
-		return nil, referring, nil
-	}
-
-	child, err := c.copied.readTable(ctx, f.Child)
-	if err != nil || c.isSignInTable(child) {
-		return nil, referring, err
-	}
-	if child.CanRead {
-		referring, err = linkToChildren(f, parents.pair.copied, child).findAddresses(ctx, c.copied.conn, &parents.rows)
-		if err != nil || referring.count == 0 {
-			return nil, referring, err
-		}
-	}
-
-	pair, err := c.pairTable(ctx, f.Child)
-	if err != nil {
-		return nil, referring, err
-	}
-	for address := range referring.all() {
-		if pair.missing.has(address) {
-			referring.remove(address)
-		}
-	}
-	return pair, referring, nil
 }
 
 // readClearedHashes returns the hashes of the values that PostgreSQL gives the cleared columns of a foreign key.
@@ -179,14 +219,13 @@ func (c *comparison) addRowsOfCycles(ctx context.Context) (added []missingRows, 
 				continue
 			}
 
-			link := linkToParents(f, child.copied, parent.copied)
-			needed, err := link.findAddresses(ctx, c.copied.conn, &child.missing)
-			if err != nil {
+			needed := &linkSearch{link: linkToParents(f, child.copied, parent.copied), origins: &child.missing}
+			if err := runLinkSearches(ctx, c.copied.conn, needed); err != nil {
 				return nil, err
 			}
 
 			parents := missingRows{pair: parent}
-			for address := range needed.all() {
+			for address := range needed.found.all() {
 				if parent.referring.has(address) && parent.missing.add(address) {
 					parents.rows.add(address)
 				}

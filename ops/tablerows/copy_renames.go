@@ -20,6 +20,24 @@ const olderTablesSQL = `SELECT pg_catalog.format('%I.%I', n.nspname, c.relname)
 // findRenamedTable returns the only live table that is older than the copy, has a name that the copy lacks, and has
 // the key and most columns of the copied table. It returns nil if there is none.
 func (c *comparison) findRenamedTable(ctx context.Context, copied *table) (*table, error) {
+	renamed, err := c.readTablesWithNewNames(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	candidates := ops.Filter(renamed, func(live *table) bool { return live != nil && live.resembles(copied) })
+	if len(candidates) != 1 {
+		return nil, nil
+	}
+	return candidates[0], nil
+}
+
+// readTablesWithNewNames asks only once, however many tables are gone. A table that was just dropped is nil.
+func (c *comparison) readTablesWithNewNames(ctx context.Context) ([]*table, error) {
+	if c.withNewNames != nil {
+		return c.withNewNames, nil
+	}
+
 	lastFileNode, err := c.readLastFileNode(ctx)
 	if err != nil {
 		return nil, err
@@ -33,20 +51,15 @@ func (c *comparison) findRenamedTable(ctx context.Context, copied *table) (*tabl
 		return nil, err
 	}
 
-	var candidates []*table
-	for _, name := range withoutNames(liveNames, copiedNames) {
-		live, err := c.live.findTable(ctx, name)
-		if err != nil {
-			return nil, err
-		}
-		if live != nil && live.resembles(copied) {
-			candidates = append(candidates, live)
-		}
+	newNames := withoutNames(liveNames, copiedNames)
+	if err := c.live.readNamedTables(ctx, newNames); err != nil {
+		return nil, err
 	}
-	if len(candidates) != 1 {
-		return nil, nil
+	c.withNewNames = []*table{}
+	for _, name := range newNames {
+		c.withNewNames = append(c.withNewNames, c.live.named[name])
 	}
-	return candidates[0], nil
+	return c.withNewNames, nil
 }
 
 // resembles reports whether a table has the key of another one, and most of its other columns.

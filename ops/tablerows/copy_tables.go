@@ -13,7 +13,8 @@ import (
 )
 
 // selectedTablesSQL selects the tables of a copy, and whether each is a record of a migration tool or of dbbot. $1 is
-// the name of one table, or empty. If a name means several tables, the one that a statement would use is enough.
+// the name of one table, or empty. If a name means several tables, the one that a statement would use is enough,
+// and then the one with the same capitals.
 func selectedTablesSQL(history toolhistory.TableName) string {
 	return `WITH named AS (
 		SELECT c.oid, n.nspname, c.relname, c.oid IN (` + ownership.RecordsSQL(history) + `) AS is_record
@@ -21,7 +22,8 @@ func selectedTablesSQL(history toolhistory.TableName) string {
 		WHERE c.relkind IN ('r', 'p') AND NOT c.relispartition AND n.nspname !~ '^(pg_|information_schema$)'
 			AND ($1 = '' OR lower($1) IN (lower(c.relname), lower(n.nspname || '.' || c.relname)))
 	), ranked AS (
-		SELECT *, rank() OVER (ORDER BY is_record, $1 <> '' AND pg_catalog.pg_table_is_visible(oid) DESC) AS place
+		SELECT *, rank() OVER (ORDER BY is_record, $1 <> '' AND pg_catalog.pg_table_is_visible(oid) DESC,
+			$1 IN (relname, nspname || '.' || relname) DESC) AS place
 		FROM named
 	)
 	SELECT oid::bigint, is_record FROM ranked WHERE place = 1 ORDER BY nspname, relname`
@@ -72,29 +74,47 @@ func (c CopyConnection) pairSelectedTables(
 		return nil, err
 	}
 
-	for _, oid := range oids {
-		if err := compared.pairSelectedTable(ctx, oid); err != nil {
+	tables, err := compared.readSelectedTables(ctx, oids)
+	if err != nil {
+		return nil, err
+	}
+	if err := live.readNamedTables(ctx, listTableNames(tables)); err != nil {
+		return nil, err
+	}
+
+	for _, copied := range tables {
+		if err := compared.pairSelectedTable(ctx, copied); err != nil {
 			return nil, err
 		}
 	}
 	return compared, nil
 }
 
+// readSelectedTables omits the tables that are empty in the copy and that nobody has named, because nothing can return
+// from them. Of Supabase's tables, only the users count among all tables. So a login method returns with its deleted
+// user, but not if the user has removed it.
+func (c *comparison) readSelectedTables(ctx context.Context, oids []int64) ([]*table, error) {
+	tables, err := c.copied.readTables(ctx, oids)
+	if err != nil || c.selection.Table != "" {
+		return tables, err
+	}
+
+	tables = ops.Filter(tables, func(t *table) bool {
+		return !c.isAuthTable(t) || t.BareName == ownership.AuthUsersTable
+	})
+	readable := ops.Filter(tables, func(t *table) bool { return t.CanRead })
+	firstRows, err := queryNumbers(ctx, c.copied.conn, readable, func(t *table) string {
+		return "SELECT pg_catalog.count(*) FROM (SELECT FROM " + t.Name + " LIMIT 1) t"
+	})
+
+	return ops.Filter(tables, func(t *table) bool { return !t.CanRead || firstRows[t] > 0 }), err
+}
+
 const authTablesSQL = "SELECT relname::text FROM pg_catalog.pg_class " +
 	"WHERE oid IN (" + ownership.ProviderAuthTablesSQL + ")"
 
-// pairSelectedTable signs nobody in again. Of Supabase's tables, only the users count among all tables. So a login
-// method returns with its deleted user, but not if the user has removed it.
-func (c *comparison) pairSelectedTable(ctx context.Context, oid int64) error {
-	copied, err := c.copied.readTable(ctx, oid)
-	if err != nil {
-		return err
-	}
-
-	belongsToUsers := c.isAuthTable(copied) && copied.BareName != ownership.AuthUsersTable
-	if belongsToUsers && c.selection.Table == "" {
-		return nil
-	}
+// pairSelectedTable signs nobody in again.
+func (c *comparison) pairSelectedTable(ctx context.Context, copied *table) error {
 	if c.isSignInTable(copied) {
 		return &ops.Error{
 			Message: ops.PrintableName(copied.Name) + " is not restored, because that could sign people in again.",
@@ -102,7 +122,7 @@ func (c *comparison) pairSelectedTable(ctx context.Context, oid int64) error {
 		}
 	}
 
-	pair, err := c.pairTable(ctx, oid)
+	pair, err := c.pairTable(ctx, copied.OID)
 	if err == nil {
 		pair.IsRelated = false
 	}

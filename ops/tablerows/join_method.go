@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/jackc/pgx/v5"
 
@@ -57,8 +58,13 @@ func (j joinMethod) buildSettings(value string) []string {
 
 // runScript runs a statement without parameters, in one round trip.
 func (j joinMethod) runScript(ctx context.Context, conn *pgx.Conn, sql string) error {
+	return connect.ExecScript(ctx, conn, j.buildScript(sql))
+}
+
+// buildScript returns a statement without parameters between its settings.
+func (j joinMethod) buildScript(sql string) string {
 	statements := slices.Concat(j.buildSettings("off"), []string{sql}, j.buildSettings("DEFAULT"))
-	return connect.ExecScript(ctx, conn, statements...)
+	return strings.Join(statements, ";\n")
 }
 
 // exec runs a statement in one round trip, and returns its number of rows.

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
 // linkPageRows is how many rows one search for linked rows begins with. Without an index, each search reads the whole
@@ -52,22 +54,62 @@ func (l link) addAddresses(
 	ctx context.Context, conn *pgx.Conn, found *addressSet, fromSQL, lockSQL string, args ...any,
 ) error {
 	sql, method := l.buildQuery(fromSQL, addressSQL, lockSQL)
+	return found.addRows(method.query(ctx, conn, sql, args...))
+}
 
+// addRows reads addresses.
+func (a *addressSet) addRows(rows pgx.Rows) error {
 	var address rowAddress
-	_, err := pgx.ForEachRow(method.query(ctx, conn, sql, args...), address.scanTargets(), func() error {
-		found.add(address)
+	_, err := pgx.ForEachRow(rows, address.scanTargets(), func() error {
+		a.add(address)
 		return nil
 	})
 	return err
 }
 
-// findAddresses returns the rows that are linked to some rows.
-func (l link) findAddresses(ctx context.Context, conn *pgx.Conn, from *addressSet) (found addressSet, _ error) {
-	for page := range splitIntoPages(from.all(), linkPageRows) {
-		err := l.addAddresses(ctx, conn, &found, rowsAtAddressesSQL(l.from.Name), "", encodeAddresses(page)...)
-		if err != nil {
-			return found, err
+// linkSearch asks for the rows that are linked to some rows.
+type linkSearch struct {
+	link
+	origins *addressSet
+	found   addressSet
+}
+
+// searchPage is a part of the origins of a search.
+type searchPage struct {
+	search  *linkSearch
+	origins []rowAddress
+}
+
+// runLinkSearches sends several small searches in one round trip, and a large one in several.
+func runLinkSearches(ctx context.Context, conn *pgx.Conn, searches ...*linkSearch) error {
+	var pages []searchPage
+	var originCount int
+	for _, search := range searches {
+		for origins := range splitIntoPages(search.origins.all(), linkPageRows) {
+			pages = append(pages, searchPage{search, origins})
+			originCount += len(origins)
+			if originCount < linkPageRows {
+				continue
+			}
+
+			if err := runSearchPages(ctx, conn, pages); err != nil {
+				return err
+			}
+			pages = nil
+			originCount = 0
 		}
 	}
-	return found, nil
+	return runSearchPages(ctx, conn, pages)
+}
+
+func runSearchPages(ctx context.Context, conn *pgx.Conn, pages []searchPage) error {
+	return queryEach(ctx, conn, pages, searchPage.buildScript, func(page searchPage, rows pgx.Rows) error {
+		return page.search.found.addRows(rows)
+	})
+}
+
+func (s searchPage) buildScript() string {
+	fromSQL := rowsAtListedAddressesSQL(s.search.from.Name, s.origins)
+	sql, method := s.search.buildQuery(fromSQL, addressSQL, "")
+	return method.buildScript(connect.MarkOwnQuery(sql))
 }

@@ -3,9 +3,11 @@ package tablerows
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
@@ -22,6 +24,11 @@ const sequencesSQL = `SELECT format('%I.%I', n.nspname, s.relname), attname::tex
 	JOIN pg_catalog.pg_attribute ON attrelid = pg_catalog.to_regclass($1) AND attnum = number AND atttypid IN (20, 21, 23)
 	WHERE has_sequence_privilege(seqrelid, 'SELECT') AND has_sequence_privilege(seqrelid, 'UPDATE')`
 
+// buildSequencesSQL returns sequencesSQL without a parameter, so that a script can contain it.
+func buildSequencesSQL(tableName string) string {
+	return strings.ReplaceAll(sequencesSQL, "$1", ops.QuoteLiteral(tableName))
+}
+
 // numberedColumn is a column that gets its numbers from a sequence.
 type numberedColumn struct {
 	Sequence, Name string
@@ -31,7 +38,7 @@ type numberedColumn struct {
 }
 
 func listNumberedColumns(ctx context.Context, conn *pgx.Conn, tableName string) ([]numberedColumn, error) {
-	found, _ := conn.Query(ctx, sequencesSQL, tableName)
+	found, _ := conn.Query(ctx, buildSequencesSQL(tableName))
 	return pgx.CollectRows(found, pgx.RowToStructByPos[numberedColumn])
 }
 

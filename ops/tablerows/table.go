@@ -5,19 +5,10 @@
 package tablerows
 
 import (
-	"context"
-	_ "embed"
-	"encoding/json"
-	"fmt"
 	"slices"
-
-	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
 )
-
-//go:embed table.sql
-var describeTableSQL string
 
 // table has what dbbot needs to find the rows of a table again and to write them.
 type table struct {
@@ -183,51 +174,6 @@ func (t *table) checkRestorable() error {
 		Message: ops.PrintableName(t.Name) + " " + reason + ", so dbbot could not restore its rows.",
 		Hint:    "Write a migration for it.",
 	}
-}
-
-// catalog reads the definition of each table once.
-type catalog struct {
-	conn      *pgx.Conn
-	tables    map[int64]*table
-	maxRows   int  // that one search may find
-	locksRows bool // other sessions cannot change the rows that a search has found, or add rows that refer to them
-
-	earlier []*changeSet // in a preview: what the statements before this one will have changed
-	plan    *writePlan   // while it searches for the other rows that refer to its own
-
-	progress progress
-}
-
-func newCatalog(conn *pgx.Conn, maxRows int) *catalog {
-	return &catalog{conn: conn, tables: map[int64]*table{}, maxRows: maxRows}
-}
-
-func (c *catalog) readTable(ctx context.Context, oid int64) (*table, error) {
-	if t, isKnown := c.tables[oid]; isKnown {
-		return t, nil
-	}
-
-	var description []byte
-	if err := c.conn.QueryRow(ctx, describeTableSQL, oid).Scan(&description); err != nil {
-		return nil, err
-	}
-	t := &table{}
-	if err := json.Unmarshal(description, t); err != nil {
-		return nil, fmt.Errorf("decode the definition of a table: %w", err)
-	}
-
-	c.tables[oid] = t
-	return t, nil
-}
-
-// findTable returns nil if there is no table with this quoted name.
-func (c *catalog) findTable(ctx context.Context, name string) (*table, error) {
-	var oid *int64
-	err := c.conn.QueryRow(ctx, "SELECT pg_catalog.to_regclass($1)::oid::bigint", name).Scan(&oid)
-	if err != nil || oid == nil {
-		return nil, err
-	}
-	return c.readTable(ctx, *oid)
 }
 
 func containsAll(names, wanted []string) bool {

@@ -1,9 +1,10 @@
 -- Everything about a table that dbbot needs to find its rows again, to follow its foreign keys and to write its rows.
+-- `wanted.oid` is the table. See describeTablesSQL.
 WITH columns AS NOT MATERIALIZED (SELECT attrelid AS relid, attnum AS number, attname AS name FROM pg_catalog.pg_attribute),
-parts AS (SELECT $1::bigint::oid AS relid UNION SELECT relid::oid FROM pg_catalog.pg_partition_tree($1::bigint::oid)),
+parts AS (SELECT wanted.oid AS relid UNION SELECT relid::oid FROM pg_catalog.pg_partition_tree(wanted.oid)),
 indexes AS (
     SELECT i.*, (i.indkey::int2[])[0:i.indnkeyatts - 1] AS numbers FROM pg_catalog.pg_index i
-    WHERE i.indrelid = $1::bigint::oid AND i.indisvalid AND (i.indisunique OR i.indisexclusion)),
+    WHERE i.indrelid = wanted.oid AND i.indisvalid AND (i.indisunique OR i.indisexclusion)),
 -- Without a primary key, a unique index on NOT NULL columns identifies the rows.
 key AS (
     SELECT * FROM indexes i
@@ -30,7 +31,7 @@ foreign_keys AS (
                 coalesce(substring(pg_get_expr(adbin, adrelid), '^(?:[0-9]+|''[ -&(-Z_a-z0-9]*''::[a-z ]+)$'), 'NULL'))
             FROM columns LEFT JOIN pg_catalog.pg_attrdef ON adrelid = relid AND adnum = number AND f.confdeltype = 'd'
             WHERE relid = f.conrelid AND number = ANY (f.conkey))) AS description
-    FROM pg_catalog.pg_constraint f WHERE f.contype = 'f' AND $1::bigint::oid IN (f.conrelid, f.confrelid))
+    FROM pg_catalog.pg_constraint f WHERE f.contype = 'f' AND wanted.oid IN (f.conrelid, f.confrelid))
 SELECT json_build_object(
     'OID', c.oid::bigint, 'Name', format('%I.%I', n.nspname, c.relname), 'BareName', c.relname, 'Kind', c.relkind::text,
     'RootOID', coalesce(pg_catalog.pg_partition_root(c.oid)::oid, c.oid)::bigint,
@@ -90,4 +91,4 @@ SELECT json_build_object(
         WHERE f.conrelid = c.oid AND (f.conparentid = 0 OR NOT other.relispartition)),
     'ReferredBy', (SELECT json_agg(description ORDER BY f.oid) FROM foreign_keys f JOIN pg_catalog.pg_class other ON other.oid = f.conrelid
         WHERE f.confrelid = c.oid AND (f.conparentid = 0 OR NOT other.relispartition)))
-FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = $1::bigint::oid
+FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = wanted.oid

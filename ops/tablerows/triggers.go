@@ -2,6 +2,7 @@ package tablerows
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -191,8 +192,12 @@ func (t *triggerSearch) resolveNames(ctx context.Context, sql string, names []ob
 // maxWatchedBytes limits the size of a table whose changes by triggers dbbot saves. Writers wait while dbbot copies it.
 const maxWatchedBytes = 32 << 20
 
-const tableBytesSQL = `SELECT sum(pg_catalog.pg_table_size(relid))::bigint
-	FROM (SELECT $1::bigint::oid UNION SELECT relid::oid FROM pg_catalog.pg_partition_tree($1::bigint::oid)) parts(relid)`
+// bytesSQL selects the size of a table with its partitions, without indexes.
+func (t *table) bytesSQL() string {
+	const sizeSQL = `SELECT sum(pg_catalog.pg_table_size(relid))::bigint
+		FROM (SELECT %[1]d::oid UNION SELECT relid::oid FROM pg_catalog.pg_partition_tree(%[1]d::oid)) parts(relid)`
+	return fmt.Sprintf(sizeSQL, t.OID)
+}
 
 // previewTriggers returns the triggers that a statement starts, and decides for each table that they write whether dbbot saves its
 // changes. Tables that only get new rows are logs, which an undo should keep. The exception is rows that refer to the new rows of an
@@ -213,7 +218,7 @@ func (s Statement) previewTriggers(ctx context.Context, c *catalog, events []tab
 		}
 
 		var bytes int64
-		if err := c.conn.QueryRow(ctx, tableBytesSQL, written.OID).Scan(&bytes); err != nil {
+		if err := c.conn.QueryRow(ctx, written.bytesSQL()).Scan(&bytes); err != nil {
 			return nil, effect, err
 		}
 		if bytes <= maxWatchedBytes {

@@ -51,6 +51,8 @@ type ChangeResult struct {
 
 	Incomplete  []TableDifference // the tables whose restored rows lack the values of columns that may have been renamed
 	Unprotected []string          // the restored tables that have row security only in the copy
+
+	Unreferenced []string // the selected tables whose rows have returned, and to which no foreign key refers
 }
 
 type InsertedRows struct {

@@ -30,6 +30,7 @@ CREATE TABLE audit_log (id serial PRIMARY KEY, action text);
 INSERT INTO customers SELECT n, 'secret name', 10, '555', nullif(n - 1, 0) FROM generate_series(1, 5) n;
 INSERT INTO payments SELECT n, n % 5 + 1, 10 FROM generate_series(1, 15) n;
 INSERT INTO balances VALUES (1, 150);
+INSERT INTO audit_log (action) VALUES ('opened');
 CREATE FUNCTION book() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN
 	UPDATE balances SET total = total + coalesce(new.amount, 0) - coalesce(old.amount, 0);
 	INSERT INTO audit_log (action) VALUES (tg_op); RETURN NULL; END$$;

@@ -1,0 +1,267 @@
+package restores
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/tablerows"
+)
+
+// entriesPerPage fits the size of a message, also with long names and a question before each request.
+const entriesPerPage = 10
+
+const valuesNotComparedText = "dbbot could not compare the values in time."
+
+// differencesView shows the tables that differ from a copy, or the columns of one. It has no keys and no values.
+type differencesView struct {
+	comparedCopy
+	table  string // empty for all tables
+	page   int    // from 1 on
+	target ops.Target
+}
+
+// differenceEntry is a line about a table or a column.
+type differenceEntry struct {
+	line    answer.Text
+	buttons []answer.Button // none, or one
+}
+
+func (d differencesView) build() (answer.View, error) {
+	if d.table != "" && d.ComparedTables == 0 {
+		hint := "To see all tables that differ: /db " + command.FormatCall(d.DifferencesCall(""))
+		message := "The copy has no table " + answer.ShortName(d.table) + "."
+		return answer.View{}, &ops.Error{Message: message, Hint: hint}
+	}
+
+	entries := d.listTableEntries()
+	short := answer.NewShort(ops.NoSeverity, "")
+	short.Lead = answer.Textf("%v, compared with %v. Users also edit and delete rows on purpose.",
+		answer.StrongSpan(answer.FormatTarget(d.target)), answer.LiteralName(d.CopyName))
+
+	if len(entries) == 1 && len(d.Differing) == 1 && d.Differing[0].AreValuesCompared {
+		d.addTable(short, d.Differing[0])
+	} else {
+		d.addOverview(short, entries)
+	}
+	short.AddParagraph(ops.NoSeverity, d.describeGaps()...)
+	if d.table != "" {
+		short.Buttons = []answer.Button{{Name: "Show all tables", Call: d.DifferencesCall("")}}
+	}
+
+	view := answer.View{Title: "Differences from a copy", Lead: short.Lead, Short: short}
+	view.Buttons = answer.RefreshAndShareButtons()
+	view.AddTable(d.buildCountsTable())
+	if lines := slices.Concat(d.describeOtherTables(), d.describeGaps()); len(lines) > 0 {
+		view.AddSection(answer.Section{ID: "not_compared", Title: "Not compared", Lines: lines})
+	}
+	return view, nil
+}
+
+func (d differencesView) addOverview(short *answer.View, entries []differenceEntry) {
+	count := d.countDifferingTables()
+	switch {
+	case count > 0:
+		short.Title = ops.FormatCount(count, "table") + ops.Plural(count, " differs", " differ") + " from the copy"
+	case len(entries) > 0 || len(d.describeGaps()) > 0:
+		short.Title = "dbbot found no difference in what it could compare"
+	default:
+		short.Title = "Each row of the copy still exists, with the same values"
+	}
+
+	d.addPage(short, entries, "tables")
+	if len(d.Tables) > 1 {
+		const text = "Only foreign keys relate rows. Without one, restore each table by itself."
+		short.Notes = append(short.Notes, answer.PlainText(text))
+	}
+}
+
+func (d differencesView) countDifferingTables() int {
+	compared := ops.Filter(d.Differing, tablerows.DifferingTable.Differs)
+	shrunk := ops.Filter(d.Uncompared, func(t tablerows.UncomparedTable) bool { return t.FewerRows > 0 })
+	return len(compared) + len(shrunk) + len(d.DroppedTables)
+}
+
+// addPage shows the last page if the wanted one no longer exists.
+func (d differencesView) addPage(short *answer.View, entries []differenceEntry, plural string) {
+	pages := slices.Collect(slices.Chunk(entries, entriesPerPage))
+	if len(pages) == 0 {
+		return
+	}
+	page := min(d.page, len(pages))
+
+	var lines []answer.Text
+	var buttons []answer.Button
+	for _, entry := range pages[page-1] {
+		lines = append(lines, entry.line)
+		buttons = append(buttons, entry.buttons...)
+	}
+	short.AddParagraph(ops.NoSeverity, lines...).Buttons = buttons
+	if len(pages) == 1 {
+		return
+	}
+
+	position := short.AddParagraph(ops.NoSeverity, answer.Textf("Page %d of %d.", page, len(pages)))
+	if page < len(pages) {
+		position.Buttons = append(position.Buttons, d.newPageButton("Show next "+plural, page+1))
+	}
+	if page > 1 {
+		position.Buttons = append(position.Buttons, d.newPageButton("Show previous "+plural, page-1))
+	}
+}
+
+func (d differencesView) newPageButton(name string, page int) answer.Button {
+	call := d.DifferencesCall(d.table)
+	call.Args[command.PageArg] = strconv.Itoa(page)
+	return answer.Button{Name: name, Call: call}
+}
+
+func (d differencesView) listTableEntries() (entries []differenceEntry) {
+	for _, table := range d.Differing {
+		name := command.FormatQuotedName(table.Table)
+		button := answer.Button{Name: "Show " + answer.ShortName(name), Call: d.DifferencesCall(table.NameInCopy())}
+		line := answer.Textf("%v: %v", answer.LiteralName(name), describeDifferingTable(table))
+		entries = append(entries, differenceEntry{line: line, buttons: []answer.Button{button}})
+	}
+
+	for _, line := range d.describeOtherTables() {
+		entries = append(entries, differenceEntry{line: line})
+	}
+	return entries
+}
+
+func describeDifferingTable(table tablerows.DifferingTable) answer.Text {
+	var parts []answer.Text
+	if table.MissingRows > 0 {
+		parts = append(parts, answer.Textf("%s.", formatMissingRows(table)))
+	}
+	if table.ChangedRows > 0 {
+		parts = append(parts, answer.Textf("Changed: %v.", command.DescribeChangedColumns(table.ChangedColumns)))
+	}
+	if !table.AreValuesCompared {
+		parts = append(parts, answer.PlainText("Its values were not compared. Its button compares them."))
+	}
+	if len(table.DroppedColumns) > 0 {
+		parts = append(parts, describeDroppedColumns(table))
+	}
+	return answer.JoinTexts(" ", parts...)
+}
+
+func formatMissingRows(table tablerows.DifferingTable) string {
+	return fmt.Sprintf("%s of %s %s missing", answer.GroupThousands(table.MissingRows),
+		answer.FormatGroupedCount(table.CopiedRows, "row"), ops.Plural(int(table.MissingRows), "is", "are"))
+}
+
+func describeDroppedColumns(table tablerows.DifferingTable) answer.Text {
+	names := ops.Map(table.DroppedColumns, func(c tablerows.DroppedColumn) string { return c.Name })
+	return answer.Textf("Only the copy has %v.", answer.LiteralNames(names))
+}
+
+// describeOtherTables has a line for each table whose rows dbbot cannot restore now.
+func (d differencesView) describeOtherTables() (lines []answer.Text) {
+	for _, table := range d.DroppedTables {
+		const text = "%v: only the copy has it. Its rows can return after a migration has created it again."
+		lines = append(lines, answer.Textf(text, answer.LiteralName(command.FormatQuotedName(table))))
+	}
+
+	for _, table := range d.Uncompared {
+		name := answer.LiteralName(command.FormatQuotedName(table.Table))
+		if table.FewerRows == 0 {
+			lines = append(lines, answer.Textf("%v: not compared, because %s.", name, table.Reason))
+			continue
+		}
+
+		const text = "%v: %s fewer. dbbot cannot restore single rows, because %s."
+		lines = append(lines, answer.Textf(text, name, answer.FormatGroupedCount(table.FewerRows, "row"), table.Reason))
+	}
+	return lines
+}
+
+// describeGaps says what the comparison as a whole lacks.
+func (d differencesView) describeGaps() (lines []answer.Text) {
+	if !d.hasValues {
+		lines = append(lines, answer.Textf("%s To compare one table: %v", valuesNotComparedText,
+			answer.LiteralSpan("/db "+command.FormatCall(d.DifferencesCall(""))+" table=<name>")))
+	}
+	if d.isPartial {
+		lines = append(lines, answer.PlainText("The copy has the rows of only some tables."))
+	}
+	return lines
+}
+
+func (d differencesView) addTable(short *answer.View, table tablerows.DifferingTable) {
+	name := answer.ShortName(command.FormatQuotedName(table.Table))
+	var counts []string
+	if table.MissingRows > 0 {
+		counts = append(counts, answer.FormatGroupedCount(table.MissingRows, "missing row"))
+		paragraph := short.AddParagraph(ops.NoSeverity, answer.Textf("%s.", formatMissingRows(table)))
+		paragraph.Buttons = []answer.Button{d.NewTableButton(table.NameInCopy())}
+		paragraph.Buttons[0].Name = "Restore missing rows"
+	}
+	if table.ChangedRows > 0 {
+		counts = append(counts, answer.FormatGroupedCount(table.ChangedRows, "changed row"))
+		d.addColumns(short, table)
+	}
+	if len(table.DroppedColumns) > 0 {
+		counts = append(counts, ops.FormatCount(len(table.DroppedColumns), "dropped column"))
+		advice := answer.PlainText("The values can return after a migration has added that again.")
+		short.AddParagraph(ops.NoSeverity, answer.JoinTexts(" ", describeDroppedColumns(table), advice))
+	}
+
+	short.Title = name + " has " + answer.JoinNonEmpty(", ", counts...)
+}
+
+func (d differencesView) addColumns(short *answer.View, table tablerows.DifferingTable) {
+	entries := ops.Map(table.ChangedColumns, func(column tablerows.ChangedColumn) differenceEntry {
+		line := answer.Textf("%v has changed in %s of %s.", answer.LiteralName(column.Name),
+			answer.GroupThousands(column.Rows), answer.FormatGroupedCount(table.CopiedRows, "row"))
+		return differenceEntry{line: line, buttons: []answer.Button{d.newColumnButton(table, column.Name)}}
+	})
+	d.addPage(short, entries, "columns")
+
+	line := "/db " + command.FormatCall(d.ColumnCall(table.NameInCopy(), table.ChangedColumns[0].Name))
+	const text = "Restoring a column also overwrites its later edits. To restore only some rows: %v"
+	short.Notes = append(short.Notes, answer.Textf(text, answer.LiteralSpan(line+command.ConditionPlaceholder)))
+}
+
+func (d differencesView) newColumnButton(table tablerows.DifferingTable, column string) answer.Button {
+	name := answer.ShortName(column)
+	effect := name + " gets its values from the copy. That overwrites its later edits too. Other columns do not change."
+	return answer.Button{
+		Name:    "Restore " + name,
+		Call:    d.ColumnCall(table.NameInCopy(), column),
+		Confirm: command.NewRequestConfirm("Restore the old values?", effect),
+	}
+}
+
+// buildCountsTable has a row for each table, and one for each of its changed columns.
+func (d differencesView) buildCountsTable() answer.Table {
+	counts := answer.Table{
+		ID:    "differences",
+		Title: "Differences",
+		Columns: []answer.Column{
+			{ID: "table", Name: "Table"},
+			{ID: "column", Name: "Column"},
+			{ID: "missing_rows", Name: "Missing", AlignRight: true},
+			{ID: "changed_rows", Name: "Changed", AlignRight: true},
+		},
+	}
+
+	for _, table := range d.Differing {
+		name := answer.Text{answer.LiteralName(command.FormatQuotedName(table.Table))}
+		changed := answer.NumberText(table.ChangedRows)
+		if !table.AreValuesCompared {
+			changed = answer.PlainText("not compared")
+		}
+		counts.Rows = append(counts.Rows, []answer.Text{name, nil, answer.NumberText(table.MissingRows), changed})
+
+		for _, column := range table.ChangedColumns {
+			columnName := answer.Text{answer.LiteralName(column.Name)}
+			counts.Rows = append(counts.Rows, []answer.Text{name, columnName, nil, answer.NumberText(column.Rows)})
+		}
+	}
+	return counts
+}
