@@ -8,9 +8,13 @@ import (
 	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
-// ManifestFormat is the version of the manifest's format. A reader refuses later versions with an error that names the
-// version.
-const ManifestFormat = 1
+// The versions of the manifest's format. A reader refuses later versions with an error that names the version.
+const (
+	ManifestFormat = 1 // of a backup with all rows
+	// ManifestFormatWithoutRows keeps the versions up to 0.17 from taking a backup with omitted rows for complete.
+	ManifestFormatWithoutRows = 2
+	NewestManifestFormat      = ManifestFormatWithoutRows
+)
 
 // Manifest describes one backup completely. With the manifest and the key, the backup can be restored even if
 // everything else is lost. dbbot writes it last, as manifest.json beside the archive: without a manifest, there is no
@@ -41,6 +45,11 @@ type Manifest struct {
 	Migration *MigrationState // nil where no migration tool is configured
 	// Histories are those of all migration tools in the snapshot. Nil if they were not read, as up to 0.17.
 	Histories *toolhistory.State `json:",omitempty"`
+
+	// WithoutRows is not part of Contents, because lists omit that. Contents has these tables with 0 rows, as a
+	// restore creates them, and with their sizes on the source.
+	WithoutRows         OmittedTables `json:",omitempty"`
+	WithoutRowsWarnings []string      `json:",omitempty"` // why names of the setting had no effect
 }
 
 // StoredBytes returns the size of a backup in the store, with the file of the server's roles.

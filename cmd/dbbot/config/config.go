@@ -167,6 +167,8 @@ type Backup struct {
 	Digest     string                `yaml:"digest"`     // schedule of the weekly message; default: never
 	PgBackRest *PgBackRest           `yaml:"pgbackrest"` // backups of the whole cluster, which dbbot does not take
 
+	WithoutRows []string `yaml:"without_rows"` // tables whose rows the backups leave out, such as logs
+
 	StoreVariables ops.Variables `yaml:"-"` // the credentials for the store
 }
 

@@ -213,6 +213,10 @@ func (c *checker) checkBackup(path string, b Backup) {
 		c.addFault(path+".parallel", "is not a possible number of jobs",
 			fmt.Sprintf("Write a number from 1 to %d, or remove the line for one archive in one file.", maxDumpSessions))
 	}
+	for i, name := range b.WithoutRows {
+		c.requireValue(fmt.Sprintf("%s.without_rows[%d]", path, i), strings.TrimSpace(name),
+			"Write the name of a table, such as request_logs or audit.events.")
+	}
 	if b.PgBackRest != nil {
 		c.requireValue(path+".pgbackrest.stanza", b.PgBackRest.Stanza, "Write the stanza as `pgbackrest info` names it.")
 	}

@@ -82,6 +82,7 @@ databases:
       limit: 26h                           # maximum age of the latest verified backup. Default: by the schedule
       digest: "0 9 * * 1"                  # optional: schedule of the weekly summary
       # parallel: 4                        # jobs of pg_dump, with a temporary copy on disk. Default: 1, without a copy
+      # without_rows: [request_logs]       # tables whose rows are not saved. A restore creates them empty
       # pgbackrest: {stanza: main}         # also show the backups of pgBackRest
     # provider: neon://late-river-1234/main    # neon://project/branch, rds://region/name or supabase://ref
     # disk_size: 20GB                      # of its server. Copies, restores and verifications must fit on it

@@ -70,6 +70,7 @@ func BackupDatabase(d config.Database) service.Database {
 		Recipients:   b.EncryptTo,
 		Identity:     b.Identity,
 		DumpSessions: b.Parallel,
+		WithoutRows:  b.WithoutRows,
 		VerifyPolicy: cmp.Or(b.Verify, "each"),
 		Retention:    b.Keep,
 		TimeZone:     b.TimeZone(),

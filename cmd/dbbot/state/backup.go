@@ -33,6 +33,7 @@ func BackupSettings(cfg config.Config) (d service.Database, isConfigured bool) {
 				Name: BackupName, Environment: database.Environment, URL: cfg.StateURL(), Backup: database.Backup,
 			})
 			d.Retention = backup.RetentionRules{Last: 24, Daily: 7}
+			d.WithoutRows = nil      // these names mean tables of the application
 			d.VerifyPolicy = "never" // reading is enough for the retention rules, and needs no second database
 			return d, true
 		}

@@ -231,9 +231,9 @@ func decodeFile[T any](data []byte, omitContents bool) (any, error) {
 	}
 	err := json.Unmarshal(data, target) // after a field with an unexpected type, Unmarshal still decodes the others
 
-	if isManifest && manifest.Format > backup.ManifestFormat {
+	if isManifest && manifest.Format > backup.NewestManifestFormat {
 		return nil, fmt.Errorf("a newer version of dbbot wrote it (format %d, this version reads up to %d)",
-			manifest.Format, backup.ManifestFormat)
+			manifest.Format, backup.NewestManifestFormat)
 	}
 	if err != nil || isManifest && manifest.Format < 1 {
 		return nil, errors.New("it is damaged")

@@ -34,7 +34,7 @@ func (b *backupRun) dumpArchive(ctx context.Context) (contents archive.Contents,
 // dumpArguments returns the arguments for every run of pg_dump. It does not compress, because dbbot hashes the rows first. Names and rows
 // have the database's encoding, whatever role and database have set.
 func (b *backupRun) dumpArguments(format string) []string {
-	return []string{
+	arguments := []string{
 		"--format=" + format,
 		"--compress=0",
 		"--encoding=" + b.preflight.preview.Server.Encoding,
@@ -43,6 +43,10 @@ func (b *backupRun) dumpArguments(format string) []string {
 		"--verbose",
 		"--lock-wait-timeout=" + strconv.FormatInt(b.timeouts.tableLocks.Milliseconds(), 10),
 	}
+	for _, pattern := range b.omission.ListDumpPatterns() {
+		arguments = append(arguments, "--exclude-table-data="+pattern)
+	}
+	return arguments
 }
 
 // dumpAndParseArchive runs pg_dump and uploads its archive. Meanwhile it reads the archive to check that it is complete,
@@ -136,11 +140,13 @@ func (b *backupRun) checkArchiveAndCopyRowCounts(ctx context.Context, contents a
 	for _, entry := range contents.Tables {
 		byOID[entry.OID] = entry
 	}
+	omittedOIDs := b.omission.ListOIDs()
 	for i := range want.Tables {
 		table := &want.Tables[i]
 		entry, sum := byOID[table.OID], b.rowHashes[table.OID]
 		table.SourceOID, table.OID = table.OID, 0
 		switch {
+		case entry == nil && slices.Contains(omittedOIDs, table.SourceOID):
 		case !contents.IsKnownFormat:
 			table.CountError = "this version of dbbot does not know the format of the archive"
 		case entry == nil || !entry.IsComplete:

@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/catalogue"
+	"github.com/dbbot/dbbot/ops/backup/inventory"
 	"github.com/dbbot/dbbot/ops/backup/rowhash"
 	"github.com/dbbot/dbbot/ops/migrate/history"
 	"github.com/dbbot/dbbot/ops/pgtools"
@@ -30,6 +31,7 @@ type Options struct {
 	Recipients       []string             // age public keys to encrypt to; empty: not encrypted
 	ParallelSessions int                  // more than 1 needs temporary disk space for the whole dump
 	History          history.Source       // its Tool is empty if none is configured
+	WithoutRows      []string             // tables whose rows are left out, as in dbbot.yml
 	By, Why          string               // these four fields are copied to the manifest
 	Request          int64                // 0 from a terminal
 	RequestedAt      time.Time            // when the request was made
@@ -112,6 +114,7 @@ type backupRun struct {
 	progress  ops.Progress    // only one goroutine at a time calls it
 	preflight *preflightCheck // its connection holds the lock, and finds out who blocks pg_dump
 	snapshot  *snapshot
+	omission  inventory.Omission
 	id        backup.ID
 	manifest  backup.Manifest
 
@@ -196,6 +199,9 @@ func (b *backupRun) dumpArchiveAndGlobals(ctx context.Context) (contents archive
 	g.Go(func() error { return b.watchUntilDumpEnds(ctx, dumpEnded) })
 	g.Go(func() (err error) {
 		if b.manifest.Contents, err = b.snapshot.readInventory(ctx); err != nil {
+			return err
+		}
+		if err := b.omitRows(ctx); err != nil {
 			return err
 		}
 		ops.MarkCrashPoint(ctx, "backup listed")

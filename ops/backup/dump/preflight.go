@@ -36,6 +36,9 @@ type Preview struct {
 	ParallelSessions int
 	HasPasswords     bool // the backup will contain the roles' password hashes
 	Notes            []string
+
+	WithoutRows         backup.OmittedTables // TableCount and TableBytes do not include them
+	WithoutRowsWarnings []string
 }
 
 // Faults are all reasons why no backup can be taken now.
@@ -84,6 +87,7 @@ type preflightCheck struct {
 	serverLocation  serverLocation
 	programs        pgtools.Programs
 	copyProgress    *copyProgress
+	omission        inventory.Omission
 	recipients      []age.Recipient
 	faults          Faults
 	hasHiddenRows   bool   // one of the faults is row security
@@ -183,7 +187,7 @@ func (p *preflightCheck) checkCatalogue(ctx context.Context, o Options) {
 		properties, err := inventory.ReadDatabaseProperties(ctx, tx)
 		p.preview.Server = properties.Server
 		p.preview.Properties = properties
-		return errors.Join(err, p.checkRights(ctx, tx, o), p.readExtensions(ctx, tx))
+		return errors.Join(err, p.checkRights(ctx, tx, o), p.readExtensions(ctx, tx), p.previewOmission(ctx, tx, o))
 	})
 	if err != nil {
 		p.addFault(&ops.Error{
@@ -197,6 +201,10 @@ func (p *preflightCheck) checkCatalogue(ctx context.Context, o Options) {
 		p.addFault(o.connectOptions().ExplainError(err))
 		return
 	}
+
+	omittedOIDs := p.omission.ListOIDs()
+	p.copyProgress.omitTables(omittedOIDs)
+	p.preview.TableCount -= len(omittedOIDs)
 	p.preview.TableBytes = p.copyProgress.totalBytes
 	p.addFault(p.checkTempSpace(o))
 }

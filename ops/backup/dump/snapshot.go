@@ -73,8 +73,7 @@ func (b *backupRun) exportSnapshot(ctx context.Context) (*snapshot, error) {
 func (s *snapshot) readInventory(ctx context.Context) (backup.Inventory, error) {
 	contents, err := inventory.Read(ctx, s.tx)
 	rejection, isRejected := errors.AsType[*pgconn.PgError](err)
-	isShutdown := isRejected && strings.HasPrefix(rejection.Code, "57") // or a cancelled query
-	if isRejected && !isShutdown && ctx.Err() == nil {
+	if isRejected && !isShutdownOrCancellation(rejection) && ctx.Err() == nil {
 		return backup.Inventory{ListingError: rejection.Message}, nil
 	}
 	if err == nil {
@@ -84,6 +83,10 @@ func (s *snapshot) readInventory(ctx context.Context) (backup.Inventory, error) 
 		return contents, fmt.Errorf("listing: %w", err)
 	}
 	return contents, nil
+}
+
+func isShutdownOrCancellation(rejection *pgconn.PgError) bool {
+	return strings.HasPrefix(rejection.Code, "57")
 }
 
 // hashOnServer hashes the rows whose hashes cannot come from the archive. Only a lost connection is an error. A table that cannot be

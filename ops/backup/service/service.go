@@ -51,6 +51,7 @@ type Database struct {
 	DumpSessions    int            // number of parallel sessions
 	RestoreSessions int            // number of parallel sessions; 0: one for a small database, otherwise one per processor, up to 4
 	History         history.Source // its Tool is empty if none is configured
+	WithoutRows     []string       // tables whose rows are left out, except before a migration
 	VerifyPolicy    string         // each, daily, weekly or never
 	Retention       backup.RetentionRules
 	TimeZone        *time.Location // defines the days of the retention rules; nil: UTC

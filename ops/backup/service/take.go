@@ -15,7 +15,12 @@ import (
 
 func (s *Service) dumpOptions(ctx context.Context, database string, origin Origin) (dump.Options, error) {
 	d, o, err := s.openStore(ctx, database)
+	if origin.By == backup.ByMigration { // it must be able to undo any migration
+		d.WithoutRows = nil
+	}
 	return dump.Options{
+		WithoutRows: d.WithoutRows,
+
 		URL: d.BackupURL, OwnerURLs: []ops.Secret{d.OwnerURL, d.RestoreURL}, Database: d.Name, Environment: d.Environment,
 		Store: o.store, Catalogue: o.Catalogue, Recipients: d.Recipients, ParallelSessions: d.DumpSessions,
 		History: d.History,
