@@ -135,7 +135,8 @@ func (c comparison) listComparableSizes() []Backup {
 
 	var usual []Backup
 	for i, b := range c.before {
-		if len(c.listLaterRestores(b)) == 0 && !c.differsInShrinkingTable(c.counts[i]) {
+		hasKnownChange := len(c.listLaterRestores(b)) > 0 || c.differsInShrinkingTable(c.counts[i])
+		if !hasKnownChange && b.OmitsSameTablesAs(c.newest.Manifest) {
 			usual = append(usual, b)
 		}
 	}

@@ -64,7 +64,7 @@ func (b Backup) sumTables(live []LiveTable) map[string]*tableTotal {
 
 	totals := map[string]*tableTotal{}
 	missingByOID := map[uint32]*tableTotal{} // they may have been renamed
-	for _, t := range b.Contents.Tables {
+	for _, t := range b.SavedTables() {
 		if b.mayHaveRowsAfterReset(t) || !ownership.IsApplicationObject(t.Schema, "", "") {
 			continue
 		}
@@ -80,7 +80,7 @@ func (b Backup) sumTables(live []LiveTable) map[string]*tableTotal {
 
 	for _, t := range live {
 		total := cmp.Or(totals[nameOf(t.Table)], missingByOID[t.OID])
-		if total == nil {
+		if total == nil || b.WithoutRows.Includes(t.qualifiedName()) {
 			continue
 		}
 

@@ -21,13 +21,14 @@ type rowCount struct {
 	rows      int64
 	isUnknown bool
 	isReset   bool // no table of its schema or database has rows, except the migration history
+	isOmitted bool // see without_rows; false if any of its partitions has its rows
 }
 
 func (r rowCount) mayHaveRows() bool { return r.rows > 0 || r.isUnknown }
 
 func (r rowCount) isMuchSmallerThan(earlier int64) bool {
 	isNotable := earlier-r.rows >= minRowDifference || r.isReset
-	return !r.isUnknown && isNotable && float64(r.rows) < minRowRatio*float64(earlier)
+	return !r.isUnknown && !r.isOmitted && isNotable && float64(r.rows) < minRowRatio*float64(earlier)
 }
 
 // compare returns the loss of a table that had some rows earlier.
@@ -40,7 +41,8 @@ func (r rowCounts) compare(name string, earlier int64) (_ LostTable, isLost bool
 func (t Table) qualifiedName() string { return t.Schema + "." + t.Name }
 
 // countRows sums the tables of b, without the omitted ones. Manifests of 0.10 and older name no roots, so their
-// partitions get those of the similar names in a newer backup.
+// partitions get those of the similar names in a newer backup. If that leaves out the rows of some partitions of a
+// table, they do not count in b either.
 func (b Backup) countRows(newer Backup, omitted map[string]bool) rowCounts {
 	rootsByPattern := map[string]string{}
 	if !b.Contents.HasRoots {
@@ -66,8 +68,11 @@ func (b Backup) countRows(newer Backup, omitted map[string]bool) rowCounts {
 		}
 
 		name := cmp.Or(t.PartitionOf, rootsByPattern[removeDigits(t.qualifiedName())], t.qualifiedName())
-		count := counts[name]
-		count.rows += t.Rows
+		count, hasOtherPartitions := counts[name]
+		count.isOmitted = b.WithoutRows.Includes(t.qualifiedName()) && (count.isOmitted || !hasOtherPartitions)
+		if !newer.WithoutRows.Includes(t.qualifiedName()) {
+			count.rows += t.Rows
+		}
 		count.isUnknown = count.isUnknown || t.CountError != ""
 		// A reset may empty only the schema public. At Supabase, the users in auth stay.
 		count.isReset = len(schemasWithRows) == 0 || t.Schema == "public" && !schemasWithRows["public"]
@@ -95,17 +100,23 @@ func (b Backup) ListLossesSince(older Backup) []LostTable {
 }
 
 // listLostTables compares with the median of each table that more than half of the earlier backups have. Dropping a
-// table that has no rows in any of them loses nothing.
+// table that has no rows in any of them loses nothing. A backup that leaves out a table's rows has no say about it.
 func listLostTables(now rowCounts, earlier []rowCounts) (lost []LostTable) {
 	countsByName := map[string][]rowCount{}
+	omissionsByName := map[string]int{}
 	for _, counts := range earlier {
 		for name, count := range counts {
-			countsByName[name] = append(countsByName[name], count)
+			if count.isOmitted {
+				omissionsByName[name]++
+			} else {
+				countsByName[name] = append(countsByName[name], count)
+			}
 		}
 	}
 
 	for name, counts := range countsByName {
-		if 2*len(counts) <= len(earlier) || !slices.ContainsFunc(counts, rowCount.mayHaveRows) {
+		isInMostBackups := 2*len(counts) > len(earlier)-omissionsByName[name]
+		if !isInMostBackups || !slices.ContainsFunc(counts, rowCount.mayHaveRows) {
 			continue
 		}
 
