@@ -51,8 +51,9 @@ func (d DatabaseBackups) describeLatest(health backup.Health) answer.Text {
 		return answer.PlainText("there is no verified backup")
 	}
 
-	return answer.Textf("latest %s: %v, taken %s ago, %s", NameLatest(health), LiteralBackupID(latest.ID),
-		answer.FormatElapsed(d.ReadAt, latest.Started), verifyLevelText[latest.LastVerification.Method])
+	return answer.Textf("latest %s: %v, taken %s ago, %s%s", NameLatest(health), LiteralBackupID(latest.ID),
+		answer.FormatElapsed(d.ReadAt, latest.Started), verifyLevelText[latest.LastVerification.Method],
+		latest.WithoutRows.FormatSuffix())
 }
 
 func (d DatabaseBackups) describeLatestAndAge(health backup.Health) answer.Text {
@@ -133,6 +134,7 @@ func (d DatabaseBackups) Finding() ops.Finding {
 	health := d.JudgeHealth()
 	key := d.findKeyProblem(health)
 	cluster := d.ClusterBackup
+	ignoredNames := backup.FindNewestRegular(d.Backups).WithoutRowsWarnings
 
 	switch {
 	case health.State == backup.NewestFailed:
@@ -156,6 +158,8 @@ func (d DatabaseBackups) Finding() ops.Finding {
 		f.Summary, f.Fix = key.summary, ops.Words(key.fix)
 	case cluster != nil && cluster.Fault != "":
 		f.Severity, f.Summary = ops.Unknown, cluster.Name+" did not answer"
+	case len(ignoredNames) > 0:
+		f.Summary = "in the latest backup: " + strings.TrimSuffix(SummarizeFaults(ignoredNames), ".")
 	case health.State == backup.AwaitingFirst:
 		f.Severity, f.Summary = health.State.Severity(), d.describeLatest(health).String()
 	default:

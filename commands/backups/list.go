@@ -137,7 +137,7 @@ func (d DatabaseBackups) backupHealthSection() answer.Section {
 		section.Lines = append(section.Lines, answer.PlainText(d.SpaceWarning+" Free space there, or keep fewer backups."))
 	}
 	if newest != nil {
-		for _, gap := range newest.DescribeMissingData() {
+		for _, gap := range slices.Concat(newest.DescribeMissingData(), newest.WithoutRowsWarnings) {
 			section.Lines = append(section.Lines, answer.PlainText("Latest backup: "+ops.Printable(gap, answer.MaxSpanRunes)))
 		}
 	}
@@ -196,7 +196,7 @@ func (d DatabaseBackups) listSection(maxBackups int) *answer.Section {
 			section.Lines = append(section.Lines, answer.Textf("… and %s that are older", ops.FormatCount(len(d.Backups)-i, "backup")))
 			break
 		}
-		size := answer.FormatBytes(b.StoredBytes())
+		size := answer.FormatBytes(b.StoredBytes()) + b.WithoutRows.FormatSuffix()
 		line := answer.Textf("%v, %v, %s · %v", LiteralBackupID(b.ID), answer.MomentSpan(b.Started), size, verificationText(b))
 		section.Lines = append(section.Lines, append(line, answer.Span{Text: " · kept: " + describeRetention(b, decisions[b.ID])}))
 	}
@@ -216,7 +216,7 @@ func (d DatabaseBackups) DescribeOtherVerified(excluded backup.ID) string {
 	for _, b := range d.Backups {
 		if b.IsVerified() && b.ID != excluded {
 			age := answer.FormatElapsed(d.ReadAt, b.Started)
-			return fmt.Sprintf("%s is %s, taken %s ago.", nameGoodBackup(b), b.ID, age)
+			return fmt.Sprintf("%s is %s, taken %s ago%s.", nameGoodBackup(b), b.ID, age, b.WithoutRows.FormatSuffix())
 		}
 	}
 	return "No other backup of " + answer.ShortName(d.Target.Database) + " is verified."
@@ -241,7 +241,8 @@ func (d DatabaseBackups) restoreIntoButtons() (buttons []answer.Button) {
 			Name: "Restore into " + name, Call: command.RestoreIntoInfo.Call(string(b.ID), name, d.Target.Database),
 			Confirm: &answer.Confirm{
 				Title: "Restore to a new database?", Yes: "Restore", No: answer.GoBack,
-				Text: fmt.Sprintf("dbbot restores %s into the new database %s on the same server. %s does not change.", b.ID, name, d.Target.Database),
+				Text: fmt.Sprintf("dbbot restores %s into the new database %s on the same server%s. %s does not change.",
+					b.ID, name, b.WithoutRows.FormatSuffix(), d.Target.Database),
 			},
 		})
 	}

@@ -61,6 +61,7 @@ func (d DatabaseBackups) summarizeLatest(health backup.Health) databaseSummary {
 	if latest.IsOnlyRead() {
 		summary.fact = answer.Textf("%v, %s", summary.fact, OnlyReadText)
 	}
+	summary.fact = answer.Textf("%v%s", summary.fact, latest.WithoutRows.FormatSuffix())
 	if health.IsLatestVerified() {
 		short.Lead = answer.Textf("%v %s", short.Lead, passedVerificationText[latest.LastVerification.Method])
 	}

@@ -41,6 +41,7 @@ type BackupPlan struct {
 	DumpSessions  int                   `json:"parallel"`
 	VerifyPolicy  string                `json:"verify"`
 	Retention     backup.RetentionRules `json:"keep"`
+	WithoutRows   []string              `json:"without_rows,omitempty"`
 }
 
 func (t Tools) planBackup(ctx context.Context, target ops.Target) (planned command.PlannedChange[BackupPlan], err error) {
@@ -63,6 +64,7 @@ func (t Tools) planBackup(ctx context.Context, target ops.Target) (planned comma
 		DumpSessions:  k.Rules.DumpSessions,
 		VerifyPolicy:  k.Rules.VerifyPolicy,
 		Retention:     k.Rules.Retention,
+		WithoutRows:   k.Rules.WithoutRows,
 	}
 	planned.View = k.backupPlanView(preview)
 	planned.DatabaseIdentity = approval.IdentifyDatabase(preview.Server.SystemID, preview.NeonTimeline, preview.Server.DatabaseName)
@@ -72,6 +74,7 @@ func (t Tools) planBackup(ctx context.Context, target ops.Target) (planned comma
 // backupPlanView shows what will be backed up, where the backup goes, and which old backups will be deleted.
 func (d DatabaseBackups) backupPlanView(preview dump.Preview) answer.View {
 	size := answer.FormatBytes(preview.TableBytes) + " in " + ops.FormatCount(preview.TableCount, "table")
+	size += preview.WithoutRows.FormatSuffix()
 	view := answer.View{Title: "Back up " + answer.ShortName(d.Target.Database), Lead: answer.PlainText(size + ". " + d.describeNewestDurationAndSize())}
 	add := func(id, title string, severity ops.Severity, summary answer.Text) {
 		view.AddSection(answer.Section{ID: id, Title: title, Severity: severity, Summary: summary})
@@ -92,6 +95,7 @@ func (d DatabaseBackups) backupPlanView(preview dump.Preview) answer.View {
 
 	view = view.WithShortTitle(view.Title)
 	addPlannedVerification(view.Short, method)
+	view.Short.AddProblem(ops.Warning, answer.PrintableLines(preview.WithoutRowsWarnings)...)
 	if deleted := d.deletedByNextBackup(method, ""); len(deleted) > 0 {
 		add("deleted_afterwards", "Deleted afterwards", ops.NoSeverity, answer.LiteralNames(deleted))
 		view.Short.AddParagraph(ops.NoSeverity, answer.Textf("Then it deletes %s.", d.describeDeletedBackups(deleted)))
@@ -178,6 +182,7 @@ func (t Tools) attemptBackup(ctx context.Context, r approval.Request, p BackupPl
 	view := answer.View{Title: "Backup taken", Lead: describeTakenBackup(taken, " is taken")}
 	summary := answer.Textf("in %s, %s", backupDuration(taken.Manifest), describeEncryption(taken.Recipients))
 	view.AddSection(answer.Section{ID: "taken", Title: "Taken", Severity: ops.OK, Summary: summary})
+	view.Notes = answer.PrintableLines(taken.WithoutRowsWarnings)
 	if err := t.addVerificationResult(ctx, taken, err, &view); err != nil {
 		return view, err
 	}
@@ -195,7 +200,7 @@ func (t Tools) tryReadBackups(ctx context.Context, database string) DatabaseBack
 // describeTakenBackup puts words between the id and the contents of a backup. They must not call a backup verified that was only
 // taken.
 func describeTakenBackup(b backup.Backup, words string) answer.Text {
-	return answer.Textf("%v%s: %s, %s.", LiteralBackupID(b.ID), words, answer.FormatBytes(b.StoredBytes()), describeInventory(b.Contents))
+	return answer.Textf("%v%s: %s, %s.", LiteralBackupID(b.ID), words, answer.FormatBytes(b.StoredBytes()), describeInventory(b.Manifest))
 }
 
 // addVerificationResult adds the result of the verification to the view. verifyErr says why there is none. It returns an error if

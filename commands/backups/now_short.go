@@ -23,6 +23,9 @@ func addPlannedVerification(short *answer.View, method backup.VerifyMethod) {
 	short.AddProblem(severity, answer.PlainText(plannedVerificationText[method]))
 }
 
+// maxTitleSuffixBytes keeps a long list of tables out of a title, which Slack would cut.
+const maxTitleSuffixBytes = 70
+
 // takenBackupShort is the notice about a new backup. b has the result of its verification, if there is one.
 func (d DatabaseBackups) takenBackupShort(b backup.Backup) *answer.View {
 	name := answer.ShortName(b.Database)
@@ -39,7 +42,12 @@ func (d DatabaseBackups) takenBackupShort(b backup.Backup) *answer.View {
 		short.Title = "The new backup of " + name + " failed verification"
 		d.addFailedVerification(short, *v)
 	default:
-		short.Lead = answer.Textf("%s. %s", describeSizeAndRows(b.Manifest), passedVerificationText[v.Method])
+		contents := describeSizeAndRows(b.Manifest)
+		if suffix := b.WithoutRows.FormatSuffix(); len(suffix) <= maxTitleSuffixBytes {
+			short.Title += suffix
+			contents = describeSavedData(b.Manifest)
+		}
+		short.Lead = answer.Textf("%s. %s", contents, passedVerificationText[v.Method])
 		short.AddProblem(ops.Warning, answer.NonEmptyLines(v.NotRestoredReason)...)
 		addMissingData(short, b)
 		addLimitsOfTest(short, *v)
@@ -64,7 +72,9 @@ func (d DatabaseBackups) verifiedBackupShort(id backup.ID, v backup.Verification
 		short.Title = "The backup of " + name + " is readable"
 	}
 
-	short.Lead = answer.PlainText(passedVerificationText[v.Method])
+	verified, _ := ops.Find(d.Backups, func(b backup.Backup) bool { return b.ID == id })
+	lead := answer.JoinNonEmpty(" ", passedVerificationText[v.Method], verified.WithoutRows.Describe())
+	short.Lead = answer.PlainText(lead)
 	short.AddProblem(ops.Warning, answer.NonEmptyLines(v.NotRestoredReason)...)
 	addLimitsOfTest(short, v)
 	return short
@@ -86,7 +96,7 @@ func (d DatabaseBackups) notTakenView(state string) answer.View {
 	view.Short.Severity = ops.Critical
 
 	if newest := d.JudgeHealth().Verified; newest != nil {
-		view.Short.Lead = answer.Textf("%s is from %v.", nameGoodBackup(*newest), d.describeBackupTime(*newest))
+		view.Short.Lead = d.describeGoodBackup(*newest)
 	}
 	view.Short.Notes = answer.NonEmptyTexts(d.describeNextBackup())
 	return view

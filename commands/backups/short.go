@@ -10,14 +10,19 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 )
 
-// describeSizeAndRows returns "1.3 MB, 230,267 rows in 7 tables".
+// describeSizeAndRows is describeSavedData, and names the tables whose rows are left out.
 func describeSizeAndRows(m backup.Manifest) string {
+	return describeSavedData(m) + m.WithoutRows.FormatSuffix()
+}
+
+// describeSavedData returns "1.3 MB, 230,267 rows in 7 tables".
+func describeSavedData(m backup.Manifest) string {
 	var rows int64
 	for _, table := range m.Contents.Tables {
 		rows += table.Rows
 	}
 
-	size, tables := answer.FormatBytes(m.StoredBytes()), ops.FormatCount(len(m.Contents.Tables), "table")
+	size, tables := answer.FormatBytes(m.StoredBytes()), ops.FormatCount(len(m.SavedTables()), "table")
 	switch {
 	case len(m.Contents.Tables) == 0: // a list of backups has the contents of the newest one only
 		return size
@@ -38,7 +43,11 @@ func (d DatabaseBackups) describeFallback(excluded backup.ID) answer.Text {
 	if len(others) == 0 {
 		return answer.Textf("%s has no other verified backup.", answer.ShortName(d.Target.Database))
 	}
-	return answer.Textf("%s is from %v.", nameGoodBackup(others[0]), d.describeBackupTime(others[0]))
+	return d.describeGoodBackup(others[0])
+}
+
+func (d DatabaseBackups) describeGoodBackup(b backup.Backup) answer.Text {
+	return answer.Textf("%s is from %v%s.", nameGoodBackup(b), d.describeBackupTime(b), b.WithoutRows.FormatSuffix())
 }
 
 // passedVerificationText says what a verification without problems has shown.
@@ -100,8 +109,11 @@ func DescribeObjects(objects []backup.IncompleteObject) []answer.Text {
 	return answer.FirstSentences(sentences, "object")
 }
 
-// addMissingData warns about rows that a backup lacks or that dbbot could not count.
+// addMissingData warns about rows that a backup lacks or that dbbot could not count. Rows that the setting leaves
+// out are intended, so only their effect on materialized views is named, and the names that had no effect.
 func addMissingData(short *answer.View, b backup.Backup) {
+	short.AddParagraph(ops.NoSeverity, answer.NonEmptyLines(b.WithoutRows.DescribeViews())...)
+	short.AddProblem(ops.Warning, answer.PrintableLines(b.WithoutRowsWarnings)...)
 	short.AddProblem(ops.Warning, answer.PrintableLines(b.DescribeMissingData())...)
 }
 

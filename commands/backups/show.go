@@ -82,12 +82,12 @@ func (d DatabaseBackups) detailView(b backup.Backup, requester answer.Text) answ
 
 	add("taken", "Taken", slices.Concat(when, requester, answer.PlainText(reason)), source)
 	d.addVerificationSection(&view, b)
-	add("contents", "Contents", answer.PlainText(describeInventory(b.Contents)), missingDataAndRequirementLines(b)...)
+	add("contents", "Contents", answer.PlainText(describeInventory(b.Manifest)), missingDataAndRequirementLines(b)...)
 	add("stored", "Stored",
 		answer.Textf("%s in %s, %s", answer.FormatBytes(b.StoredBytes()), d.Rules.StoreLocation, describeEncryption(b.Recipients)),
 		d.storageLines(b)...)
 	add("kept", "Kept", answer.PlainText(describeRetention(b, d.retentionDecisions()[b.ID])), leaseLines(b, d)...)
-	if table := largestTables(b.Contents.Tables); len(table.Rows) > 0 {
+	if table := largestTables(b.SavedTables()); len(table.Rows) > 0 {
 		view.Parts = append(view.Parts, answer.Part{Table: &table})
 	}
 	manual := answer.Code{Title: "Restore without dbbot", Text: formatManualRestore(b.Manifest)}
@@ -163,13 +163,14 @@ func (d DatabaseBackups) addVerificationSection(view *answer.View, b backup.Back
 	view.AddSection(section)
 }
 
-func describeInventory(i backup.Inventory) string {
+func describeInventory(m backup.Manifest) string {
+	i := m.Contents
 	var rows int64
 	for _, t := range i.Tables {
 		rows += t.Rows
 	}
 
-	counts := []string{ops.FormatCount(len(i.Tables), "table"), answer.FormatLargeCount(rows, "row")}
+	counts := []string{ops.FormatCount(len(m.SavedTables()), "table"), answer.FormatLargeCount(rows, "row")}
 	if len(i.Sequences) > 0 {
 		counts = append(counts, ops.FormatCount(len(i.Sequences), "sequence"))
 	}
@@ -177,11 +178,11 @@ func describeInventory(i backup.Inventory) string {
 		counts = append(counts, answer.FormatLargeCount(i.LargeObjects, "large object"))
 	}
 
-	return answer.JoinNonEmpty(", ", counts...)
+	return answer.JoinNonEmpty(", ", counts...) + m.WithoutRows.FormatSuffix()
 }
 
 func missingDataAndRequirementLines(b backup.Backup) []answer.Text {
-	lines := answer.PrintableLines(b.DescribeMissingData())
+	lines := answer.PrintableLines(slices.Concat(b.DescribeMissingData(), b.WithoutRowsWarnings))
 	if b.Contents.ListingError != "" {
 		lines = append(lines, answer.PlainText("Only tables and large objects are listed: "+ops.Printable(b.Contents.ListingError, answer.MaxSpanRunes)))
 	}

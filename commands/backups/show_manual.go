@@ -9,7 +9,11 @@ import (
 // formatManualRestore returns the shell commands that restore a backup without dbbot. The roles come first, because
 // otherwise the objects get neither their owners nor their privileges.
 func formatManualRestore(m backup.Manifest) string {
-	return formatRolesCommand(m) + "\n" + formatArchiveCommand(m)
+	commands := formatRolesCommand(m) + "\n" + formatArchiveCommand(m)
+	if m.OmitsRows() {
+		return "# " + m.WithoutRows.Describe() + "\n" + commands
+	}
+	return commands
 }
 
 // formatRolesCommand keeps the password of the administrator, who must still log in for the next command.

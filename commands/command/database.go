@@ -52,6 +52,7 @@ type BackupRules struct {
 	HasKey        bool     // dbbot has an identity that may decrypt the backups
 	VerifyPolicy  string   // each, daily, weekly or never
 	DumpSessions  int
+	WithoutRows   []string      // as in dbbot.yml; only a manifest says what a backup lacks
 	MaxAge        time.Duration // status warns if the newest verified backup is older; 0 means no limit
 }
 

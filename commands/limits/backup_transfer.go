@@ -15,7 +15,8 @@ type backupTransfer struct {
 
 func (bt backupTransfer) bytesPerDay() float64 { return float64(bt.bytesPerBackup) * bt.backupsPerDay }
 
-// estimateBackupTransfer assumes that all backups are as large as the newest. stored begins with the newest.
+// estimateBackupTransfer assumes that all backups are as large as the newest. It skips one from before a migration if
+// the others leave out rows. stored begins with the newest.
 func estimateBackupTransfer(rules command.BackupRules, stored []backup.Backup, now time.Time) backupTransfer {
 	if rules.Schedule == "" || len(stored) == 0 {
 		return backupTransfer{}
@@ -31,7 +32,12 @@ func estimateBackupTransfer(rules command.BackupRules, stored []backup.Backup, n
 	for at := schedule.Next(now); !at.IsZero() && !at.After(end) && count < maxBackups; at = schedule.Next(at) {
 		count++
 	}
-	return backupTransfer{bytesPerBackup: estimateReadBytes(stored[0]), backupsPerDay: float64(count) / days}
+
+	usual := backup.FindNewestRegular(stored)
+	if !usual.OmitsRows() {
+		usual = stored[0]
+	}
+	return backupTransfer{bytesPerBackup: estimateReadBytes(usual), backupsPerDay: float64(count) / days}
 }
 
 // estimateReadBytes returns the size of a backup without compression, because that is how the server sends the rows. If
@@ -42,7 +48,7 @@ func estimateReadBytes(b backup.Backup) int64 {
 	}
 
 	var tableBytes int64
-	for _, table := range b.Contents.Tables {
+	for _, table := range b.SavedTables() {
 		tableBytes += table.Bytes
 	}
 	return max(tableBytes, b.Archive.UncompressedSize)

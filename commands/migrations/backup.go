@@ -119,6 +119,8 @@ func (b backupRequirement) checkFulfilled() error {
 			Message: requirement + ", but dbbot has no key to decrypt the backups, so it compares only their checksums.",
 			Hint:    "Set DBBOT_AGE_IDENTITY to the key, then verify a backup: /db backup verify " + string(b.newestVerified.ID),
 		}
+	case b.isRequirementUnmet():
+		return b.newLackedRowsError(requirement)
 	case b.now.Sub(b.newestVerified.Started) > b.rule.RequireBackup:
 		age := answer.FormatElapsed(b.now, b.newestVerified.Started)
 		return &ops.Error{Message: fmt.Sprintf("%s, but the latest was taken %s ago.", requirement, age), Hint: takeBackupHint}
@@ -157,6 +159,10 @@ func (b backupRequirement) section(irreversible []string) *answer.Section {
 	switch {
 	case b.rule.Backup == policy.BeforeMigration:
 		s.Lines = append(s.Lines, answer.PlainText(onlyBackupUndoes+"the one that dbbot takes first."))
+	case len(b.lackedTables) > 0:
+		s.Severity = ops.Critical
+		s.Lines = append(s.Lines, answer.Textf("Only a backup can undo %s. %s",
+			answer.JoinNames(irreversible), b.describeLackedRows()))
 	case b.newestVerified != nil:
 		restore := answer.LiteralSpan("/db restore " + command.QuoteArg(string(b.newestVerified.ID)) + " over " + command.QuoteArg(b.database))
 		s.Lines = append(s.Lines, answer.Textf("%s%v. All changes since the backup are lost.", onlyBackupUndoes, restore))

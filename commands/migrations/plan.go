@@ -140,6 +140,7 @@ func (t Tools) previewAndRehearseMigration(
 	if a.Harms.NeedsBackup() {
 		t.requireRecoveryPointForLoss(ctx, wanted.target, &a.backup)
 	}
+	a.noteOmittedRows()
 	return a, nil
 }
 

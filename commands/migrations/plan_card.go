@@ -154,6 +154,8 @@ func (m migrationPreview) recoveryParagraph() *answer.Section {
 		return paragraph(ops.Warning, "Only a backup can undo this, and dbbot takes none of this database.")
 	case b.newestVerified == nil:
 		return paragraph(ops.Critical, "Only a backup can undo this, and there is no verified backup.")
+	case len(b.lackedTables) > 0:
+		return paragraph(ops.Critical, "Only a backup can undo this. "+b.describeLackedRows())
 	}
 
 	age := answer.FormatElapsed(b.now, b.newestVerified.Started)
@@ -179,6 +181,9 @@ func (b backupRequirement) announceBackup() string {
 		return "dbbot first takes a backup, which will be " + backups.OnlyReadText + "."
 	case last != nil && (last.IsOnlyRead() || b.verifyPolicy == "daily" || b.verifyPolicy == "weekly"):
 		return "dbbot first takes a backup, which will probably be " + backups.OnlyReadText + "."
+	}
+	if len(b.lackedTables) > 0 {
+		return "dbbot first takes a complete backup. " + b.describeLackedRows()
 	}
 	return "dbbot first takes a backup."
 }

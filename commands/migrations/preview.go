@@ -190,6 +190,7 @@ type backupRequirement struct {
 	hasStore       bool
 	verifyPolicy   string                  // the setting verify; empty without a store
 	newestVerified *backup.Backup          // nil if there is none
+	lackedTables   backup.OmittedTables    // the plan affects them, and newestVerified leaves out their rows
 	storeError     error                   // why the newest backup is unknown
 	restorePoint   backups.ProviderBackups // the restore point that the provider will create
 	now            time.Time

@@ -180,6 +180,11 @@ func rowRehearsalSection(trace rehearse.Trace, steps []apply.PreparedStep, shows
 		section.Lines = append(section.Lines, answer.PlainText(note+trace.UnmeasuredReason))
 	}
 
+	if trace.OmittedTables != "" {
+		const format = "The rows of %s were not tried, because the backup leaves them out."
+		section.Lines = append(section.Lines, answer.Textf(format, trace.OmittedTables))
+	}
+
 	for i, step := range trace.Steps {
 		if step.RefusalReason != "" {
 			section.Severity = ops.Unknown

@@ -19,6 +19,7 @@ func (t Tools) PlanStatementRecovery(ctx context.Context, review *StatementRevie
 	p.backup = t.readBackupRequirement(ctx, p.Target, risk)
 	p.backup.rule.RequireBackup = 0 // it applies only to migrations
 	t.requireRecoveryPointForLoss(ctx, p.Target, &p.backup)
+	p.noteOmittedRows()
 	return RecoveryPlan{Backup: p.backup.plannedBackup(), RestorePoint: plannedPointOf(p.backup.restorePoint)}, p.backup.checkFulfilled()
 }
 

@@ -5,6 +5,7 @@ package queries
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -73,8 +74,8 @@ func (t Tools) answerQuery(ctx context.Context, asker command.Asker, args queryA
 		return answer.View{}, err
 	}
 	statement, err := query.Parse(args.sql)
+	var found restores.TemporaryCopy
 	if err == nil && args.copyName != "" {
-		var found restores.TemporaryCopy
 		found, err = t.FindCopy(ctx, args.target.Database, args.copyName)
 		statement = statement.OnCopy(query.Copy{Name: found.CopyName, Host: found.ProviderHost})
 	}
@@ -82,6 +83,18 @@ func (t Tools) answerQuery(ctx context.Context, asker command.Asker, args queryA
 		return answer.View{}, err
 	}
 
+	view, err := t.runQuery(ctx, asker, args, statement)
+	if err == nil && len(found.WithoutRows) > 0 { // also if the query names other tables, because views may read these
+		omitted := answer.Paragraph(ops.NoSeverity, answer.PlainText(found.WithoutRows.Describe()))
+		omitted.ID = "without_rows"
+		view.Parts = slices.Insert(view.Parts, 0, answer.Part{Section: omitted})
+	}
+	return view, err
+}
+
+func (t Tools) runQuery(
+	ctx context.Context, asker command.Asker, args queryArgs, statement query.Statement,
+) (answer.View, error) {
 	if args.wantsFile() {
 		return t.exportRows(ctx, asker, args, statement)
 	}

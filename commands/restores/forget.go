@@ -40,6 +40,8 @@ type TemporaryCopy struct {
 	ProviderHost string    // empty if the copy is on the same server as the live database
 	BackupID     backup.ID // empty if the copy is at the provider
 	IsPartial    bool      // it has the rows of only some tables
+
+	WithoutRows backup.OmittedTables // its backup leaves out their rows
 }
 
 // ListTemporaryCopies lists the copies that rewind look has made, on the database's own server and at its provider.
@@ -52,7 +54,13 @@ func (t Tools) ListTemporaryCopies(ctx context.Context, alias string) (copies []
 		}
 		copies = ops.Map(databases, func(l restore.RetainedDatabase) TemporaryCopy {
 			reference := copyReference{Alias: alias, CopyName: l.Name}
-			return TemporaryCopy{copyReference: reference, deleteAt: l.DropAt, BackupID: l.BackupID, IsPartial: l.IsPartial}
+			return TemporaryCopy{
+				copyReference: reference,
+				deleteAt:      l.DropAt,
+				BackupID:      l.BackupID,
+				IsPartial:     l.IsPartial,
+				WithoutRows:   l.Mark.WithoutRows,
+			}
 		})
 	}
 	if database.Provider != nil {

@@ -211,7 +211,7 @@ func restorePlanView(
 			"Nothing else will change. %s", name, d.DescribeLastVerification(backup.VerifyByRestoring)),
 	}
 
-	view.AddSections(incompleteBackupSections(b, preview)...)
+	view.AddSections(append(incompleteBackupSections(b, preview), emptyTablesSection(preview))...)
 	if preview.ReplacedDatabase != nil {
 		live := answer.ShortName(d.Target.Database)
 		view.Title, view.Severity = fmt.Sprintf("Restore %s over %s", id, live), ops.Critical
@@ -246,7 +246,7 @@ func restorePlanView(
 
 	space := ""
 	if preview.Current.FreeBytes > 0 {
-		needed := max(b.Server.Bytes, preview.Current.NeededBytes)
+		needed := max(b.RestoredBytes(), preview.Current.NeededBytes)
 		space = "; " + answer.FormatBytes(preview.Current.FreeBytes) + " free, about " + answer.FormatBytes(needed) + " needed"
 	}
 
@@ -298,6 +298,7 @@ func restoredView(alias string, result restore.Report) answer.View {
 		view.AddCode("SQL to repair it", formatRepairSQL(result))
 	}
 	view.Notes = append(describeCopiedTables(result.CopiedTables), ops.Map(result.Notes, answer.PlainText)...)
+	view.Notes = append(answer.NonEmptyLines(result.WithoutRows.Describe()), view.Notes...)
 	if result.RemovedUsers > 0 {
 		view.Notes = append(view.Notes, answer.PlainText(DescribeReplacedUsers(result)))
 	}
@@ -342,6 +343,7 @@ func (t Tools) cleanUpAndInspectOrphanedRestore(ctx context.Context, request app
 	outcome, view := command.ChangeNotDone, plan.notRestoredView(nil)
 	if run.IsFinished {
 		result := restore.Report{Name: run.Name, RetainedName: run.RetainedName}
+		result.WithoutRows = t.findOmittedTables(ctx, plan)
 		outcome, view = command.ChangeDone, answer.View{
 			Title: "Restored", Severity: ops.OK,
 			Lead:  answer.Text{answer.LiteralName(plan.DatabaseName), {Text: " has the data of the backup."}},

@@ -43,6 +43,9 @@ func restorePlanShort(d backups.DatabaseBackups, b backup.Backup, preview restor
 		short.AddProblem(ops.Critical, lines...)
 	}
 
+	if empty := emptyTablesSection(preview); empty != nil {
+		short.AddProblem(empty.Severity, empty.Lines...)
+	}
 	if v := b.LastVerification; v != nil {
 		addListedProblem(short, ops.Critical, "Rows will be missing.",
 			answer.FirstSentences(listMissingRows(*v, preview), "table"))
@@ -101,6 +104,7 @@ func restoredShort(alias string, result restore.Report) *answer.View {
 	if result.RemovedUsers > 0 {
 		short.AddParagraph(ops.NoSeverity, answer.PlainText(DescribeReplacedUsers(result)))
 	}
+	short.AddParagraph(ops.NoSeverity, answer.NonEmptyLines(result.WithoutRows.Describe())...)
 	short.AddParagraph(ops.NoSeverity, describeCopiedTables(result.CopiedTables)...)
 	addRestoreGaps(short, result)
 	return short

@@ -39,8 +39,9 @@ func (t Tools) listWantedStates(ctx context.Context, target ops.Target, typedPoi
 	stored := t.tryListBackups(ctx, target.Database)
 	return ops.Map(wipes, func(wipe problem.Problem) wantedState {
 		state := newState(findLastGoodTime(stored, wipe))
+		state.lostTables = wipe.EmptiedTables
 		if len(wipes) > 1 {
-			state.lostData = nameLostData(wipe)
+			state.lostData = state.nameLostTables()
 		}
 		return state
 	})
@@ -49,13 +50,14 @@ func (t Tools) listWantedStates(ctx context.Context, target ops.Target, typedPoi
 // wantedState is a moment whose data people may want back.
 type wantedState struct {
 	wantedPoint
-	lostData string // names one of several open losses; otherwise empty
+	lostData   string   // names one of several open losses; otherwise empty
+	lostTables []string // of the open loss, if there is one
 }
 
 const maxNamedLostTables = 3
 
-func nameLostData(wipe problem.Problem) string {
-	names := ops.Map(wipe.EmptiedTables, command.FormatQuotedName)
+func (w wantedState) nameLostTables() string {
+	names := ops.Map(w.lostTables, command.FormatQuotedName)
 	if len(names) == 0 {
 		return "the migration history"
 	}

@@ -109,13 +109,14 @@ func (t Tools) stateBeforeLossSection(ctx context.Context, wanted wantedState) a
 	if hasStore && err == nil {
 		stored, b, err = t.FindBackupBeforeOrOldest(ctx, wanted.Target, wanted.TypedPoint)
 	}
+	if err == nil && lacksAllRowsOf(b, wanted.lostTables) {
+		return t.omittedLossSection(ctx, wanted, stored, b, loss)
+	}
 	at, point := b.Started, string(b.ID)
 	if err == nil && (!hasStore || at.After(loss)) {
-		// People remember the time of a loss only roughly, so go back by another quarter of its age.
-		before := loss.Add(-min(time.Since(loss)/4, maxTimeUncertainty)).Truncate(time.Minute)
-		past, _, providerErr := t.findProviderPoint(ctx, wantedPoint{Target: wanted.Target, TypedPoint: before.Format(command.PointTimeFormat)})
+		before, canCopy, providerErr := t.findProviderTimeBefore(ctx, wanted.Target, loss)
 		switch {
-		case !hasStore, providerErr == nil && past.NoCopyReason == "":
+		case !hasStore, canCopy:
 			at, point, err = before, before.Format(command.PointTimeFormat), providerErr
 		default:
 			section.Lines = []answer.Text{describeLaterBackup(loss)}
@@ -125,16 +126,32 @@ func (t Tools) stateBeforeLossSection(ctx context.Context, wanted wantedState) a
 		section.Severity, section.Summary = ops.Unknown, answer.PlainText(answer.ErrorText(err))
 		return section
 	}
-	section.Summary = answer.Text{{Text: "data from "}, answer.MomentSpan(at)}
-	look := command.RewindLookInfo.Call(point, wanted.Target.Database)
-	section.Buttons = []answer.Button{{Name: command.ViewPastDataButtonName, Style: answer.Primary, Call: look}}
+	offerData(&section, wanted.Target, at, point)
 	if wanted.lostData == "" {
 		t.offerEarlierBackup(ctx, &section, stored, b)
 	} else { // the other losses have their own sections
 		section.Summary = answer.Textf("for the loss of %v, %v", answer.PlainText(wanted.lostData), section.Summary)
 	}
+	section.Lines = append(section.Lines, describeOmissionOfButton(stored.Backups, section.Buttons[0])...)
 	section.Lines = append(section.Lines, t.describeRoomForCopy(ctx, wanted.Target, section.Buttons[0])...)
 	return section
+}
+
+// findProviderTimeBefore goes back by another quarter of the age of a loss, because people remember its time only
+// roughly.
+func (t Tools) findProviderTimeBefore(
+	ctx context.Context, target ops.Target, loss time.Time,
+) (before time.Time, canCopy bool, _ error) {
+	before = loss.Add(-min(time.Since(loss)/4, maxTimeUncertainty)).Truncate(time.Minute)
+	past, _, err := t.findProviderPoint(ctx, wantedPoint{target, before.Format(command.PointTimeFormat)})
+	return before, err == nil && past.NoCopyReason == "", err
+}
+
+// offerData gives the section the button that copies a backup, or a moment at the provider.
+func offerData(section *answer.Section, target ops.Target, at time.Time, point string) {
+	section.Summary = answer.Text{{Text: "data from "}, answer.MomentSpan(at)}
+	look := command.RewindLookInfo.Call(point, target.Database)
+	section.Buttons = []answer.Button{{Name: command.ViewPastDataButtonName, Style: answer.Primary, Call: look}}
 }
 
 func describeLaterBackup(wanted time.Time) answer.Text {

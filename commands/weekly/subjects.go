@@ -41,6 +41,7 @@ func (w Week) describeBackups() subject {
 	if read := ops.Filter(taken, backup.Backup.IsOnlyRead); len(read) > 0 {
 		figure += fmt.Sprintf(" (%d %s)", len(read), backups.OnlyReadText)
 	}
+	figure += backup.FindNewestRegular(taken).WithoutRows.FormatSuffix()
 	return newSubject("Backups", answer.JoinNonEmpty(", ", figure, answer.CountIfAny(len(failed), "failed")))
 }
 

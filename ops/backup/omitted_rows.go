@@ -43,6 +43,14 @@ func (o OmittedTables) ListNames() []string {
 	return ops.Map(o, func(table OmittedTable) string { return table.Name })
 }
 
+// ListAffectedTables returns all tables that lack rows: these, their partitions and their parents.
+func (o OmittedTables) ListAffectedTables() (names []string) {
+	for _, table := range o {
+		names = slices.Concat(names, []string{table.Name}, table.Partitions, table.Parents)
+	}
+	return names
+}
+
 // ListViews returns each materialized view once.
 func (o OmittedTables) ListViews() (views []string) {
 	for _, table := range o {
@@ -54,6 +62,22 @@ func (o OmittedTables) ListViews() (views []string) {
 
 // String names all tables for a message: "audit.events, request_logs".
 func (o OmittedTables) String() string { return joinShortNames(o.ListNames()) }
+
+// FormatSuffix returns the words to append to the mention of a backup, or "" if it has all rows.
+func (o OmittedTables) FormatSuffix() string {
+	if len(o) == 0 {
+		return ""
+	}
+	return ", without the rows of " + o.String()
+}
+
+// Describe returns a sentence, or "" if the backup has all rows.
+func (o OmittedTables) Describe() string {
+	if len(o) == 0 {
+		return ""
+	}
+	return "The rows of " + o.String() + " are not in this backup."
+}
 
 // DescribeViews returns a sentence, or "" if no materialized view reads the tables.
 func (o OmittedTables) DescribeViews() string {
@@ -98,6 +122,13 @@ func (m Manifest) RestoredBytes() int64 {
 		}
 	}
 	return max(bytes, savedBytes)
+}
+
+// FindNewestRegular returns the newest backup to which the setting without_rows applied, if there was one. That is not
+// true of a backup before a migration. The result is zero if there is no other. backups are newest first.
+func FindNewestRegular(backups []Backup) Backup {
+	newest, _ := ops.Find(backups, func(b Backup) bool { return b.By != ByMigration })
+	return newest
 }
 
 // OmitsSameTablesAs reports whether the sizes and durations of two backups can be compared.

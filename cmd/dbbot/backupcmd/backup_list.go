@@ -42,6 +42,7 @@ type backupJSONLine struct {
 	How         backup.VerifyMethod `json:"verified_how,omitempty"`
 	Good        bool                `json:"good"` // true if the last verification found no problem
 	Kept        bool                `json:"kept"`
+	WithoutRows []string            `json:"without_rows,omitempty"` // the tables whose rows are left out
 }
 
 func (b backupListCommand) Run(ctx context.Context, p *terminal.Process) error {
@@ -73,6 +74,7 @@ func newBackupJSONLine(b backup.Backup) backupJSONLine {
 		ID: b.ID, Database: b.Database, Environment: b.Environment, Started: b.Started,
 		Seconds: b.Finished.Sub(b.Started).Seconds(), Bytes: b.StoredBytes(),
 		By: b.By, Server: b.Server.Version, Encrypted: b.Archive.IsEncrypted, Good: b.PassedVerification(), Kept: b.KeepReason != nil,
+		WithoutRows: b.WithoutRows.ListNames(),
 	}
 	if b.LastVerification != nil {
 		line.Verified, line.How = &b.LastVerification.At, b.LastVerification.Method

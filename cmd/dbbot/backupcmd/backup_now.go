@@ -130,11 +130,14 @@ func (bnc backupNowCommand) verifyAndReport(ctx context.Context, p *terminal.Pro
 		fmt.Fprintf(p.Stderr, "dbbot: %s was taken but could not be verified.\n", m.ID)
 		return err
 	}
+	for _, warning := range m.WithoutRowsWarnings {
+		fmt.Fprintln(p.Stderr, "WARNING:", warning)
+	}
 	b := backup.Backup{Manifest: m, LastVerification: &v}
 	if bnc.JSON {
 		err = json.NewEncoder(p.Stdout).Encode(newBackupJSON(b))
 	} else {
-		fmt.Fprintf(p.Stdout, "%s was taken: %s, %s, in %s. It is in %s.\n", m.ID, ops.FormatCount(len(m.Contents.Tables), "table"),
+		fmt.Fprintf(p.Stdout, "%s was taken: %s, %s, in %s. It is in %s.\n", m.ID, ops.FormatCount(len(m.SavedTables()), "table"),
 			ops.Bytes(b.StoredBytes()), b.Duration().Round(100*time.Millisecond), d.store.Location())
 		printVerification(p, m.ID, v)
 	}

@@ -192,6 +192,9 @@ func (r RestoreCommand) printPreviewAndConfirm(
 	if preview.SpaceWarning != "" {
 		printLine("WARNING: %s", preview.SpaceWarning)
 	}
+	for _, sentence := range restores.DescribeEmptyTables(preview) {
+		printLine("WARNING: %s", sentence)
+	}
 	printDataLoss(printLine, preview)
 	for _, warning := range direction.listWarnings(b, preview) {
 		printLine("WARNING: %s", warning)
@@ -232,7 +235,11 @@ func printDataLoss(printLine func(format string, args ...any), preview restore.P
 		differences = append(differences, restores.DescribeNewUsers(*loss))
 	}
 	if len(differences)+len(loss.Sessions) == 0 {
-		printLine("All changes since %s UTC will no longer be live. Every table still has the same number of rows.", since)
+		subject := "Every table"
+		if len(loss.EmptiedTables) > 0 {
+			subject = "Every other table"
+		}
+		printLine("All changes since %s UTC will no longer be live. %s still has the same number of rows.", since, subject)
 		return
 	}
 	printLine("All changes since %s UTC will no longer be live:", since)

@@ -35,6 +35,9 @@ func printResultAndWriteRepairScript(p *terminal.Process, b backup.Backup, r res
 	default:
 		fmt.Fprintf(p.Stdout, "%s is restored from %s and matches its manifest. It took %s.\n", name, b.ID, took)
 	}
+	if omitted := r.WithoutRows.Describe(); omitted != "" {
+		fmt.Fprintln(p.Stdout, omitted)
+	}
 	if r.RemovedUsers > 0 {
 		fmt.Fprintln(p.Stdout, restores.DescribeReplacedUsers(r))
 	}

@@ -261,8 +261,12 @@ func (ic installationChecker) checkCanTakeBackups(
 		report.addError(err)
 		return
 	}
-	report.addOK(fmt.Sprintf("ready: %s, %s, with %s, to %s",
-		ops.FormatCount(preview.TableCount, "table"), ops.Bytes(preview.TableBytes), preview.DumpProgram, preview.StoreLocation))
+	report.addOK(fmt.Sprintf("ready: %s, %s, with %s, to %s%s",
+		ops.FormatCount(preview.TableCount, "table"), ops.Bytes(preview.TableBytes), preview.DumpProgram, preview.StoreLocation,
+		preview.WithoutRows.FormatSuffix()))
+	for _, warning := range preview.WithoutRowsWarnings {
+		report.addWarning(warning, "")
+	}
 	for _, note := range preview.Notes {
 		report.addNote(note, "")
 	}

@@ -136,6 +136,7 @@ func BackupRules(d config.Database) *command.BackupRules {
 	return &command.BackupRules{
 		StoreLocation: s.StoreURL, Schedule: d.Backup.Schedule, TimeZone: s.TimeZone, Retention: s.Retention, Recipients: s.Recipients,
 		HasKey: s.Identity != "", VerifyPolicy: s.VerifyPolicy, DumpSessions: s.DumpSessions, MaxAge: d.Backup.MaxAgeOfNewest(),
+		WithoutRows: s.WithoutRows,
 	}
 }
 

@@ -15,6 +15,10 @@ import (
 
 // previewOmission says what the backup would leave out now. The backup decides again in its snapshot.
 func (p *preflightCheck) previewOmission(ctx context.Context, tx pgx.Tx, o Options) (err error) {
+	if len(o.WithoutRows) == 0 {
+		return nil
+	}
+
 	p.omission, err = inventory.ReadOmission(ctx, tx, o.WithoutRows, o.History.Table)
 	if err != nil {
 		p.omission, err = saveAllRowsIfRejected(err)
@@ -22,6 +26,17 @@ func (p *preflightCheck) previewOmission(ctx context.Context, tx pgx.Tx, o Optio
 
 	p.preview.WithoutRows = p.omission.Tables
 	p.preview.WithoutRowsWarnings = p.omission.Warnings
+	if err != nil {
+		return err
+	}
+
+	// If a table is locked, its size stays unknown, and the preview asks for the room of the whole database.
+	_, err = inventory.TryReading(ctx, tx, func() error {
+		if _, err := tx.Exec(ctx, "SET LOCAL lock_timeout = '"+sizeLockTimeout+"'"); err != nil {
+			return err
+		}
+		return p.omission.ReadSizes(ctx, tx)
+	})
 	return err
 }
 

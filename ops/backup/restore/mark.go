@@ -61,6 +61,8 @@ type Mark struct {
 	DropAt          time.Time `json:"until,omitzero"`    // when a copy that was made to inspect a backup is dropped
 	IsPartial       bool      `json:"partial,omitempty"` // the copy has the rows of only some tables
 
+	WithoutRows backup.OmittedTables `json:"without_rows,omitempty"` // on a copy, which may outlast its backup
+
 	Joined   Memberships `json:"joined,omitzero"` // on a retained database: those that its restore needed
 	CopyName string      `json:"copy,omitempty"`  // on a role: the copy that dbbot reads through it
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
@@ -26,6 +27,9 @@ type Preview struct {
 	CopiedTables     []string // the only tables that get their rows, with their schema; nil: all
 	LacksSpace       bool     // one of Faults says so
 	SpaceWarning     string   // why the restore may not fit; may be empty
+
+	// WithoutRows are the tables that the restore creates empty, because the backup leaves out their rows.
+	WithoutRows backup.OmittedTables `json:",omitempty"`
 
 	// ReplacesOtherDatabase means that the live database is not the backup's source, and no empty one on a new server.
 	ReplacesOtherDatabase bool `json:"-"`
@@ -70,6 +74,8 @@ type DataLoss struct {
 	MissingTables []string      // tables that the backup lacks
 	DroppedTables []string      // tables that only the backup has
 	Sessions      []string      // sessions that will be ended: "12 sessions of app"
+
+	EmptiedTables []TableChange `json:",omitempty"` // the live rows of Preview.WithoutRows; not in ChangedTables
 
 	Migrations *toolhistory.Comparison // of the live database with the backup; nil if that failed
 

@@ -76,6 +76,8 @@ type Report struct {
 	RemovedUsers int64 `json:",omitempty"`
 	// CopiedTables has the only tables with rows in a partial copy.
 	CopiedTables []string `json:",omitempty"`
+	// WithoutRows are the tables that are empty, because the backup leaves out their rows.
+	WithoutRows backup.OmittedTables `json:",omitempty"`
 
 	// RetainedIsUndone means that the database RetainedName has the restored data, as after an undo.
 	RetainedIsUndone bool `json:"-"`

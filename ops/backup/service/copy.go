@@ -84,5 +84,7 @@ func (s *Service) copyTablesTo(
 	defer leased.release()
 	c, err = load.CopyTables(ctx, leased.Source, target, selection)
 	c.Origin = origin
+	c.OmittedTables = newest.WithoutRows.String()
+	c.OmittedParts = newest.WithoutRows.ListAffectedTables()
 	return c, err
 }

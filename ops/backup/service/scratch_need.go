@@ -36,7 +36,7 @@ func (s *Service) newScratchNeed(ctx context.Context, database string, m backup.
 		Roles:         ops.Map(roleNames, newRole),
 		JoinsAllRoles: true,
 
-		Bytes:    m.Server.Bytes,
+		Bytes:    m.RestoredBytes(),
 		Settings: serialSettings,
 	}
 

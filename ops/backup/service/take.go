@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
@@ -161,6 +162,9 @@ func (s *Service) VerifyAndRecord(
 	}
 	v.Notes = append(leased.notes, v.Notes...)
 	v.ProvenKeys, _ = s.listProvenPublicKeys(ctx, database) // if this fails, dbbot check asks for the missing keys again
+	if omitted := leased.Backup.WithoutRows; len(omitted) > 0 {
+		v.Notes = append(v.Notes, strings.TrimSpace(omitted.Describe()+" "+omitted.DescribeViews()))
+	}
 	contents := leased.Backup.Contents
 	if uncounted := contents.DescribeUncountedTables(); uncounted != "" {
 		v.Notes = append(v.Notes, uncounted+" dbbot did not compare them.")

@@ -169,5 +169,7 @@ func newExpectedManifest(database string, preview dump.Preview) backup.Manifest 
 		Database: database, DatabaseProperties: preview.Properties,
 		Archive:  backup.File{UncompressedSize: preview.TableBytes},
 		Contents: backup.Inventory{Extensions: preview.Extensions},
+
+		WithoutRows: preview.WithoutRows,
 	}
 }

@@ -14,6 +14,10 @@ type Copy struct {
 	Origin RowOrigin
 	// EmptyTables are the tables whose rows were not copied, for example "public.orders".
 	EmptyTables []string
+	// OmittedTables names for a message the tables whose rows the backup leaves out. It may be empty.
+	OmittedTables string
+	// OmittedParts are these tables, their partitions and their parents, with their schemas.
+	OmittedParts []string
 	// Drop removes the copy. It works even if ctx has ended.
 	Drop func(ctx context.Context) error
 }

@@ -1,6 +1,7 @@
 package rehearse
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -278,6 +279,7 @@ func (r *rehearsalRun) runAndCompare(ctx context.Context, scratch *scratchDataba
 		return err
 	}
 	r.trace.stoppedAt, r.trace.usedTables = r.trace.Failure, slices.Collect(maps.Keys(runner.usedTables))
+	r.trace.scannedTables = runner.scannedTables
 	r.judgeResult(&r.trace, runner.listUsedRelations())
 	return nil
 }
@@ -332,13 +334,13 @@ func (r *rehearsalRun) completeCopy(ctx context.Context) (snapshot.Schema, error
 // judgeResult says how certain a failure is. It withdraws a result that depends on something that the copy lacks.
 func (r *rehearsalRun) judgeResult(t *Trace, usedRelations []string) {
 	if t.Failure == nil {
-		t.StopReason = explainUsedEmptyTables(r.missing.emptyTables, usedRelations)
+		t.StopReason = cmp.Or(explainUsedEmptyTables(r.missing.emptyTables, usedRelations), r.explainOmittedRows(t))
 		return
 	}
 
 	conditions := r.collectConditions(t)
 	t.Failure.judgeCertainty(conditions)
-	if cause := t.Failure.findCauseInCopy(conditions); cause != "" {
+	if cause := cmp.Or(t.Failure.findCauseInCopy(conditions), r.explainOmittedRows(t)); cause != "" {
 		file := ops.PrintableName(r.steps[t.Failure.Step].Step.Migration.Name)
 		t.StopReason = fmt.Sprintf("%s PostgreSQL stopped %s there: %s.", cause, file, strings.TrimSuffix(t.Failure.Message, "."))
 		t.Failure = nil

@@ -84,6 +84,8 @@ func (r *rehearsalRun) copyRowsAndRun(
 		}
 	}()
 	r.isBranch, r.missing.emptyTables = copied.Origin.IsPresent, copied.EmptyTables
+	r.trace.OmittedTables = copied.OmittedTables
+	r.missing.omittedParts = copied.OmittedParts
 	scratch, err := r.connectToCopy(ctx, copied)
 	if err != nil {
 		return r.recordRefusal(err)

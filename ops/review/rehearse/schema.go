@@ -88,6 +88,8 @@ type missingObjects struct {
 	roles       []string // those that have privileges or policies
 	emptyTables []string // their rows were not copied; for example "public.orders"
 
+	omittedParts []string // see scratchdb.Copy
+
 	gaps     []probe.Gap
 	defaults []string // that were dropped; for example "default public.orders.note"
 

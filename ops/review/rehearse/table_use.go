@@ -51,6 +51,9 @@ func (l *lockTracer) recordUse(r *watchedRelation, s relationState) {
 	if scans > 0 || slices.Contains(s.lockModes, locking.RowExclusive) {
 		l.usedTables[table.key] = true
 	}
+	if scans > 0 && !slices.Contains(l.scannedTables, table.key) {
+		l.scannedTables = append(l.scannedTables, table.key)
+	}
 
 	isSource := slices.Contains(s.lockModes, locking.AccessShare) || slices.Contains(s.lockModes, locking.RowShare)
 	if table == r && !isSource {

@@ -39,6 +39,8 @@ type lockTracer struct {
 	relations map[uint32]*watchedRelation // by oid; those that existed before the plan
 
 	usedTables map[string]bool // by key: a statement has scanned or written it
+
+	scannedTables []string // keys
 }
 
 // firstNormalOID is PostgreSQL's FirstNormalObjectId. Objects with a lower oid belong to the system.
@@ -290,6 +292,8 @@ type Trace struct {
 	IsSlowOnRows        bool   // they took longer than MaxTimeOnSmallTables there
 	NoRowsReason        string // a sentence that says why they were not tried on rows
 
+	OmittedTables string // names the tables whose rows were not tried, because the backup leaves them out
+
 	Effects *lint.Effects // on the copied rows; nil unless the files have passed, and dbbot could compare the rows
 
 	UntriedUpdates []string // tables with a new trigger or check, in which a limit stopped the update of all rows
@@ -310,6 +314,8 @@ type Trace struct {
 	ChangedColumns map[string]bool // see snapshot.CompareColumns; nil if a file was not applied
 
 	largeTableBytes int64 // of the tables that the files use, if they were too large for a fresh copy
+
+	scannedTables []string // keys of the tables whose rows the files have read
 
 	roundTrip time.Duration // the shortest time in which the scratch database has answered
 

@@ -76,7 +76,7 @@ func newRun(
 		}
 		m.savedTables[[2]string{t.Schema, t.Name}] = t
 	}
-	sessions, err := chooseSessionCount(ctx, s.Server, a.Source.Backup.Server.Bytes)
+	sessions, err := chooseSessionCount(ctx, s.Server, a.Source.Backup.RestoredBytes())
 	if a.Stream != nil {
 		sessions = 1
 	}

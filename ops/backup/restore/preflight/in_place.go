@@ -81,13 +81,14 @@ func compareApplicationTables(
 ) {
 	d.NewUsers = max(0, countSupabaseUsers(live)-countSupabaseUsers(saved))
 
-	isReplaced := func(t backup.Table) bool {
-		isOther := slices.Contains(otherSchemas, t.Schema) || !ownership.IsApplicationObject(t.Schema, "", "")
-		return !isOther
-	}
+	isReplaced := func(t backup.Table) bool { return isReplacedInPlace(t, otherSchemas) }
 	exactlyCounted = len(ops.Filter(live.Tables[:exactlyCounted], isReplaced))
 	saved.Tables, live.Tables = ops.Filter(saved.Tables, isReplaced), ops.Filter(live.Tables, isReplaced)
 	compareTablesWithBackup(d, saved, live, exactlyCounted)
+}
+
+func isReplacedInPlace(t backup.Table, otherSchemas []string) bool {
+	return !slices.Contains(otherSchemas, t.Schema) && ownership.IsApplicationObject(t.Schema, "", "")
 }
 
 func countSupabaseUsers(contents backup.Inventory) int64 {

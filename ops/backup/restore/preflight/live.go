@@ -194,6 +194,10 @@ func readDataLoss(ctx context.Context, s *dbserver.Server, live *pgx.Conn, b bac
 		saved := backup.Inventory{Tables: omitRecords(b, b.Contents.Tables)}
 		present := backup.Inventory{Tables: omitRecords(b, contents.Tables)}
 		if replaced.IsInPlace {
+			plan.WithoutRows = selectReplacedInPlace(b, plan.otherSchemas)
+		}
+		loss.EmptiedTables, present = separateEmptiedTables(plan.WithoutRows, present, counted)
+		if replaced.IsInPlace {
 			compareApplicationTables(loss, saved, present, counted, plan.otherSchemas)
 		} else {
 			compareTablesWithBackup(loss, saved, present, counted)

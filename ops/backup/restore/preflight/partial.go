@@ -59,13 +59,17 @@ func previewPartialCopy(ctx context.Context, s *dbserver.Server, b backup.Backup
 
 	maps.Copy(referring, partitions)
 	for _, tables := range []tableSet{referring, partitions} {
-		plan.CopiedTables = ops.Map(ops.Filter(b.Contents.Tables, tables.HasTable), qualifyTable)
+		plan.CopiedTables = ops.Map(ops.Filter(b.SavedTables(), tables.HasTable), qualifyTable)
 		tables.addRecords(b)
 		plan.Current.NeededBytes = estimateCopyBytes(b, tables)
 		plan.Omissions.FilledTables = tables
 		if !plan.room.IsShortOf(plan.Current.NeededBytes) {
 			break
 		}
+	}
+	omitted := b.WithoutRows.Select(slices.Collect(maps.Keys(partitions))...)
+	if plan.CopiedTables == nil && len(omitted) > 0 {
+		plan.addFault("%s", omitted.Describe())
 	}
 	if plan.CopiedTables == nil && plan.Faults == nil { // they are newer than the backup
 		plan.addFault("The backup has no table %s.", ops.JoinNames(names, len(names)))
@@ -105,7 +109,7 @@ func findTablesWithLosses(ctx context.Context, tx pgx.Tx, b backup.Backup) (name
 		liveTables[qualifyTable(table)] = table
 	}
 
-	for _, was := range b.Contents.Tables {
+	for _, was := range b.SavedTables() {
 		now, exists := liveTables[qualifyTable(was)]
 		hasLostRows := restore.TableChange{BackupRows: was.Rows, LiveRows: now.Rows}.HasLostRows()
 		hasLostData := !exists || hasLostRows || now.DroppedColumns > was.DroppedColumns
@@ -147,14 +151,14 @@ func readDependentTables(ctx context.Context, tx pgx.Tx, names []string, partiti
 // estimateCopyBytes gives the tables their share of the database's size, because the manifest has no sizes of indexes.
 func estimateCopyBytes(b backup.Backup, tables tableSet) int64 {
 	var all, copied float64
-	for _, table := range b.Contents.Tables {
+	for _, table := range b.SavedTables() {
 		all += float64(table.Bytes)
 		if tables.HasTable(table) {
 			copied += float64(table.Bytes)
 		}
 	}
 	return dbserver.EmptyDatabaseBytes +
-		int64(float64(max(0, b.Server.Bytes-dbserver.EmptyDatabaseBytes))*copied/max(all, 1))
+		int64(float64(max(0, b.RestoredBytes()-dbserver.EmptyDatabaseBytes))*copied/max(all, 1))
 }
 
 // LimitInventory removes what needsOmittedRows changes.

@@ -93,7 +93,9 @@ func previewWithoutExtensionsOrReplacement(
 	plan.Preview = restore.Preview{
 		Name: s.Target.Name, ServerAddress: s.Address(), SystemID: s.SystemID, NeonTimeline: s.NeonTimeline,
 		Major:   s.Major,
-		Current: restore.CurrentState{NeededBytes: b.Server.Bytes, FreeBytes: -1},
+		Current: restore.CurrentState{NeededBytes: b.RestoredBytes(), FreeBytes: -1},
+
+		WithoutRows: b.WithoutRows,
 	}
 	replacesDefault := s.Target.ReplacesLive && s.Target.Name == dbserver.DefaultDatabase
 	if !isRestorableName(s.Target.Name) && !replacesDefault {

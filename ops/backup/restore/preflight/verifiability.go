@@ -35,7 +35,7 @@ func FindVerifyObstacles(
 		return nil, err
 	}
 
-	if shortage := plan.room.DescribeShortageForVerification(b.Server.Bytes); shortage != "" {
+	if shortage := plan.room.DescribeShortageForVerification(b.RestoredBytes()); shortage != "" {
 		plan.addFault("%s", shortage)
 	}
 	return plan.Faults, nil

@@ -159,6 +159,7 @@ func Restore(
 	}
 
 	s.Backup = plan.OwnerChange.ApplyToBackup(s.Backup)
+	r.WithoutRows = plan.WithoutRows
 	switch {
 	case server.RestoresInPlace():
 		err = inplace.Restore(ctx, server, s, plan, &r, progress)
@@ -168,6 +169,9 @@ func Restore(
 		r.CopiedTables = plan.CopiedTables
 		finish := func(d *dbserver.Scratch) error {
 			d.Mark.IsPartial = len(plan.CopiedTables) > 0
+			if t.IsCopy() {
+				d.Mark.WithoutRows = plan.WithoutRows
+			}
 			return load.RenameToTargetAndOpen(ctx, d, restore.OriginalComment(s.Backup.Comment), &r)
 		}
 		err = load.IntoScratch(ctx, server, s, plan, s.Backup.DatabaseProperties, &r, progress, finish)

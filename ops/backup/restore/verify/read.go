@@ -106,7 +106,8 @@ func inventoryOfArchive(c archive.Contents, b backup.Backup) backup.Inventory {
 			t = backup.Table{Schema: t.Schema, Name: t.Name, Rows: rows}
 		}
 		// If the name cannot be decoded, the table may be in the archive under another name.
-		if isInArchive || !inventory.CanDecodeName(t.Schema+t.Name, b.Server.Encoding) {
+		mayHaveOtherName := !inventory.CanDecodeName(t.Schema+t.Name, b.Server.Encoding)
+		if isInArchive || mayHaveOtherName || b.WithoutRows.Includes(t.Schema+"."+t.Name) {
 			got.Tables = append(got.Tables, t)
 		}
 	}
