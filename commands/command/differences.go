@@ -18,7 +18,7 @@ const ShowDifferencesButtonName = "Show differences"
 const ConditionPlaceholder = " where <condition>"
 
 // maxNamedColumns is how many changed columns a line names.
-const maxNamedColumns = 4
+const maxNamedColumns = 3
 
 // CopyOf identifies a copy of a database, and builds the buttons that read it or restore from it.
 type CopyOf struct{ CopyName, Database string }

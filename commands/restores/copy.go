@@ -132,7 +132,9 @@ func (t Tools) existingCopyError(ctx context.Context, b backup.Backup, existing 
 
 	where := answer.Textf("The data from %v is already in the database %s.",
 		answer.MomentSpan(b.Started), existing.Name)
-	refusal := ops.NewError(answer.JoinTexts(" ", append([]answer.Text{where}, compared.describeTables()...)...),
+	omitted := answer.NonEmptyLines(compared.missing.withoutRows.Describe())
+	lines := slices.Concat([]answer.Text{where}, omitted, compared.describeTables())
+	refusal := ops.NewError(answer.JoinTexts(" ", lines...),
 		ops.Textf("dbbot deletes this copy %v.", ops.Time(existing.DropAt)), nil)
 
 	for _, button := range t.listButtons(plan, existing.Name, compared) {

@@ -207,7 +207,7 @@ func (c copyComparison) isUnchanged() bool {
 	mayHaveLostValues := func(t tablerows.DifferingTable) bool {
 		return t.ChangedRows > 0 || !t.AreValuesCompared || len(t.DroppedColumns) > 0
 	}
-	isComplete := c.missing.hasValues && len(c.missing.Uncompared) == 0
+	isComplete := c.missing.hasValues && len(c.missing.Uncompared)+len(c.missing.withoutRows) == 0
 	return c.hasNoLostRows() && isComplete && !slices.ContainsFunc(c.missing.Differing, mayHaveLostValues)
 }
 
@@ -227,6 +227,7 @@ func (c copyComparison) describeNoLoss() answer.Text {
 	names := ops.Map(c.missing.Uncompared, func(t tablerows.UncomparedTable) string {
 		return command.FormatQuotedName(t.Table)
 	})
+	names = append(names, ops.Map(c.missing.withoutRows.ListNames(), command.FormatQuotedName)...)
 	if len(names) > 0 {
 		text = answer.Textf("%v, but dbbot could not compare %v", text, answer.LiteralNames(names))
 	}
@@ -291,7 +292,8 @@ func (t Tools) listButtons(p rewindPlan, copyName string, compared copyCompariso
 		return slices.Concat(databaseButtons, rowButtons, deleteCopy)
 	}
 
-	if compared.hasNamedLoss() || compared.isUnchanged() && len(compared.earlierButtons) > 0 {
+	recommendsEarlierData := compared.isUnchanged() && len(compared.earlierButtons) > 0
+	if compared.hasNamedLoss() || recommendsEarlierData {
 		rowButtons[0].Style = answer.Primary
 	}
 	return slices.Concat(rowButtons, databaseButtons, deleteCopy)

@@ -48,7 +48,7 @@ func (w wantedDifferences) readPage() (int, error) {
 // comparedCopy is a copy, and how the live database differs from it.
 type comparedCopy struct {
 	command.MissingRows
-	source backup.Backup // zero for a copy at the provider, or if the backup was deleted since
+	withoutRows backup.OmittedTables
 
 	isPartial bool // it has the rows of only some tables
 	hasValues bool // dbbot has compared values, too
@@ -56,19 +56,20 @@ type comparedCopy struct {
 
 // compareCopy reads both databases.
 func (t Tools) compareCopy(ctx context.Context, found TemporaryCopy, scope tablerows.Scope) (comparedCopy, error) {
-	compared := comparedCopy{isPartial: found.IsPartial, hasValues: scope.WithValues}
+	compared := comparedCopy{isPartial: found.IsPartial, hasValues: scope.WithValues, withoutRows: found.WithoutRows}
 	compared.CopyOf = command.CopyOf{CopyName: found.CopyName, Database: found.Alias}
 
+	var source backup.Backup // stays zero if the backup was deleted since
 	var err error
 	if found.BackupID != "" {
-		compared.source, err = t.BackupReader.Get(ctx, found.Alias, found.BackupID)
-		if errors.Is(err, ops.ErrUnavailable) {
-			return compared, err
-		}
+		source, err = t.BackupReader.Get(ctx, found.Alias, found.BackupID)
+	}
+	if errors.Is(err, ops.ErrUnavailable) {
+		return compared, err
 	}
 
-	lastFileNode := compared.source.LastFileNode
-	compared.Losses, err = t.Losses.FindLosses(ctx, found.Alias, found.CopyName, found.ProviderHost, lastFileNode, scope)
+	host := found.ProviderHost
+	compared.Losses, err = t.Losses.FindLosses(ctx, found.Alias, found.CopyName, host, source.LastFileNode, scope)
 	compared.IsReset = compared.IsReset && !found.IsPartial // its other tables are empty
 	return compared, err
 }

@@ -3,7 +3,6 @@ package restores_test
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -72,9 +71,13 @@ func createComparedCopy(t *testing.T, differences fakeDifferences) (restores.Too
 	return tools, *view.Short
 }
 
+func findButton(card answer.View, name string) (answer.Button, bool) {
+	return ops.Find(card.Buttons, func(b answer.Button) bool { return b.Name == name })
+}
+
 func TestOlderBackupIsGreenOnlyIfAllValuesAreEqual(t *testing.T) {
 	tooLarge := tablerows.DifferingTable{TableDifference: tablerows.TableDifference{Table: "public.events"}}
-	withoutKey := []tablerows.UncomparedTable{{Table: "public.log", Reason: "it has no primary key"}}
+	withoutKey := tablerows.Losses{Uncompared: []tablerows.UncomparedTable{{Table: "public.log"}}}
 
 	for wantText, tt := range map[string]struct {
 		differences fakeDifferences
@@ -85,18 +88,18 @@ func TestOlderBackupIsGreenOnlyIfAllValuesAreEqual(t *testing.T) {
 		"The values of events were not compared": {differences: withDifferingTables(tooLarge)},
 		"dbbot could not compare the values":     {differences: fakeDifferences{valuesErr: ops.ErrUnavailable}},
 		"dbbot has not compared the rows":        {differences: fakeDifferences{allErr: ops.ErrUnavailable}},
-		"but dbbot could not compare log":        {differences: fakeDifferences{losses: tablerows.Losses{Uncompared: withoutKey}}},
+		"but dbbot could not compare log":        {differences: fakeDifferences{losses: withoutKey}},
 	} {
 		_, card := createComparedCopy(t, tt.differences)
 		if text := strings.Join(strings.Fields(card.FormatText()), " "); !strings.Contains(text, wantText) {
 			t.Errorf("want %q in:\n%s", wantText, text)
 		}
 
-		older, _ := ops.Find(card.Buttons, func(b answer.Button) bool { return b.Name == backups.TryOlderBackupButtonName })
+		older, _ := findButton(card, backups.TryOlderBackupButtonName)
 		if isGreen := older.Style == answer.Primary; isGreen != tt.isGreen {
 			t.Errorf("%s: the older backup is green: %v, want %v", wantText, isGreen, tt.isGreen)
 		}
-		if !slices.ContainsFunc(card.Buttons, func(b answer.Button) bool { return b.Call.Args[command.CopyArg] != nil }) {
+		if _, isOffered := findButton(card, command.ShowDifferencesButtonName); !isOffered {
 			t.Errorf("%s: got the buttons %v, want one for the differences", wantText, ListButtons(card))
 		}
 	}

@@ -123,7 +123,7 @@ func (d differencesView) listTableEntries() (entries []differenceEntry) {
 	for _, table := range d.Differing {
 		name := command.FormatQuotedName(table.Table)
 		button := answer.Button{Name: "Show " + answer.ShortName(name), Call: d.DifferencesCall(table.NameInCopy())}
-		line := answer.Textf("%v: %v", answer.LiteralName(name), describeDifferingTable(table))
+		line := answer.Textf("%v: %v", formatTableHeading(table.Table), describeDifferingTable(table))
 		entries = append(entries, differenceEntry{line: line, buttons: []answer.Button{button}})
 	}
 
@@ -131,6 +131,10 @@ func (d differencesView) listTableEntries() (entries []differenceEntry) {
 		entries = append(entries, differenceEntry{line: line})
 	}
 	return entries
+}
+
+func formatTableHeading(quoted string) answer.Span {
+	return answer.StrongSpan(answer.ShortName(command.FormatQuotedName(quoted)))
 }
 
 func describeDifferingTable(table tablerows.DifferingTable) answer.Text {
@@ -164,11 +168,11 @@ func describeDroppedColumns(table tablerows.DifferingTable) answer.Text {
 func (d differencesView) describeOtherTables() (lines []answer.Text) {
 	for _, table := range d.DroppedTables {
 		const text = "%v: only the copy has it. Its rows can return after a migration has created it again."
-		lines = append(lines, answer.Textf(text, answer.LiteralName(command.FormatQuotedName(table))))
+		lines = append(lines, answer.Textf(text, formatTableHeading(table)))
 	}
 
 	for _, table := range d.Uncompared {
-		name := answer.LiteralName(command.FormatQuotedName(table.Table))
+		name := formatTableHeading(table.Table)
 		if table.FewerRows == 0 {
 			lines = append(lines, answer.Textf("%v: not compared, because %s.", name, table.Reason))
 			continue
@@ -189,7 +193,7 @@ func (d differencesView) describeGaps() (lines []answer.Text) {
 	if d.isPartial {
 		lines = append(lines, answer.PlainText("The copy has the rows of only some tables."))
 	}
-	return lines
+	return append(lines, answer.NonEmptyLines(d.withoutRows.Describe())...)
 }
 
 func (d differencesView) addTable(short *answer.View, table tablerows.DifferingTable) {

@@ -144,6 +144,7 @@ type copySource struct {
 	backup        backup.Backup // zero for a copy at the provider, or if the backup was deleted since
 	partialCopyOf backup.ID     // empty if the copy has the rows of all tables
 	isAtProvider  bool
+	withoutRows   backup.OmittedTables
 }
 
 // connectToTemporaryCopy connects to a copy that /db restore has made, on the database's own server or at its provider.
@@ -161,6 +162,7 @@ func (t Tools) connectToTemporaryCopy(ctx context.Context, database, copyName st
 
 	source.CopyConnection, err = t.Statements.ConnectToCopy(ctx, database, copyName, found.ProviderHost)
 	source.LastFileNode = source.backup.LastFileNode
+	source.withoutRows = found.WithoutRows
 	source.isAtProvider = found.BackupID == ""
 	if found.IsPartial {
 		source.partialCopyOf = found.BackupID

@@ -34,6 +34,8 @@ func (r restoreCard) nothingToRestoreError() error {
 		refusal.Suggestions = r.suggestMissingParents()
 	case len(r.changedTables()) > 0:
 		return r.onlyChangedRowsError(gaps, steps)
+	case r.plan.Table != "" && len(r.withoutRows) > 0:
+		return r.omittedRowsError()
 	case gaps != "":
 		const dumpHint = "pg_dump --data-only --table='…' <URL of the copy> | " +
 			"psql <URL of the live database> copies all rows into an empty table."
@@ -53,7 +55,7 @@ func (r restoreCard) nothingToRestoreError() error {
 		refusal.Message = "No row of " + copyName + " is missing in " + live + ", and none has other values."
 	}
 
-	refusal.Message = answer.JoinNonEmpty(" ", refusal.Message, gaps)
+	refusal.Message = answer.JoinNonEmpty(" ", refusal.Message, gaps, r.withoutRows.Describe())
 	refusal.Hint = answer.JoinNonEmpty(" ", steps, refusal.Hint)
 	if len(r.Skipped) > 0 {
 		return refusal

@@ -79,6 +79,7 @@ func (t Tools) planRowRestore(ctx context.Context, plan rowChangePlan) (planned 
 	}
 
 	card := restoreCard{plan: plan, CopyPreview: preview, partialCopyOf: source.partialCopyOf, later: later}
+	card.withoutRows = selectOmittedTables(source.withoutRows, plan, preview.Differences)
 	if plan.RowCount == 0 {
 		if source.backup.ID != "" {
 			card.older = backups.ListOlderBackups(ctx, t.BackupReader, plan.Alias, source.backup.ID)
@@ -100,6 +101,8 @@ type restoreCard struct {
 	older         backups.OlderBackups
 
 	later laterMigrations
+
+	withoutRows backup.OmittedTables // see selectOmittedTables
 
 	otherLosses answer.Text // see findLoneTable; nil if no other table lacks rows
 }
@@ -152,7 +155,7 @@ func (r restoreCard) view() answer.View {
 	if r.partialCopyOf != "" && r.plan.Table == "" {
 		view.Short.AddParagraph(ops.NoSeverity, answer.PlainText(partialCopyText))
 	}
-	addSections(&view, r.remainingDifferencesSection())
+	addSections(&view, r.omittedRowsSection(), r.remainingDifferencesSection())
 	addWriteEffects(&view, r.WritePreview)
 
 	if r.plan.Assignments != "" {

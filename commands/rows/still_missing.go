@@ -73,7 +73,9 @@ func (r restoreCard) findLoneTable() string {
 }
 
 // describeOtherLosses returns nil if no other table lacks rows. It takes the name of the table in the copy.
-func (t Tools) describeOtherLosses(ctx context.Context, plan rowChangePlan, source copySource, lone string) answer.Text {
+func (t Tools) describeOtherLosses(
+	ctx context.Context, plan rowChangePlan, source copySource, lone string,
+) answer.Text {
 	missing, err := t.findMissingRows(ctx, plan, source, otherLossesTimeout)
 	if err != nil {
 		return answer.PlainText("dbbot could not check whether they lack rows too.")

@@ -39,11 +39,7 @@ const ordersSQL = `
 // BenchmarkRowsAgainstCopy restores the rows of an emptied and of a nearly emptied table, and undoes that. It compares
 // this with COPY from the same copy into the same table. DBBOT_BENCH_ROWS sets the number of rows.
 func BenchmarkRowsAgainstCopy(b *testing.B) {
-	rows, err := strconv.Atoi(os.Getenv("DBBOT_BENCH_ROWS"))
-	if err != nil {
-		rows = clustertest.BenchmarkSize(100_000, 2000)
-	}
-
+	rows := chooseBenchmarkRows()
 	server := clustertest.Start(b, map[string]string{"shared_buffers": "256MB", "max_wal_size": "4GB"})
 	clustertest.Exec(b, server.URL("postgres"), "CREATE DATABASE earlier")
 	clustertest.Exec(b, server.URL("earlier"), fmt.Sprintf(ordersSQL, rows))
@@ -60,6 +56,40 @@ func BenchmarkRowsAgainstCopy(b *testing.B) {
 			b.Logf("peak memory of this process: %d MB", readPeakMemory(b)>>20)
 		})
 	}
+}
+
+// BenchmarkValuesAgainstKeys compares a table in which each row has changed, with and without its values.
+func BenchmarkValuesAgainstKeys(b *testing.B) {
+	rows := chooseBenchmarkRows()
+	server := clustertest.Start(b, map[string]string{"shared_buffers": "256MB", "max_wal_size": "4GB"})
+	clustertest.Exec(b, server.URL("postgres"), "CREATE DATABASE earlier")
+	clustertest.Exec(b, server.URL("earlier"), fmt.Sprintf(ordersSQL, rows))
+
+	loss := &massDeletion{b: b, urlOf: server.URL, rows: rows, remainingRows: rows}
+	loss.prepare()
+	clustertest.Exec(b, server.URL("live"), "UPDATE orders SET total = 0", "VACUUM orders")
+
+	clustertest.CompareVariants(b, server.URL("postgres"), []clustertest.Variant{
+		{Name: "keys", Run: func() { loss.compare(tablerows.Scope{}, 0) }},
+		{Name: "values", ComparedWith: "keys", Run: func() { loss.compare(tablerows.Scope{WithValues: true}, 1) }},
+	})
+	b.Logf("peak memory of this process: %d MB", readPeakMemory(b)>>20)
+}
+
+func (m *massDeletion) compare(scope tablerows.Scope, differingTables int) {
+	var losses tablerows.Losses
+	m.runTransaction(tablerows.StoreResult(&losses, tablerows.CopyConnection{Conn: m.copied}.FindLosses(scope)))
+	if len(losses.Differing) != differingTables {
+		m.b.Fatalf("got %+v, want %d differing tables", losses.Differing, differingTables)
+	}
+}
+
+func chooseBenchmarkRows() int {
+	rows, err := strconv.Atoi(os.Getenv("DBBOT_BENCH_ROWS"))
+	if err != nil {
+		return clustertest.BenchmarkSize(100_000, 2000)
+	}
+	return rows
 }
 
 func readPeakMemory(b *testing.B) int64 {

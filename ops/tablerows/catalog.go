@@ -23,11 +23,12 @@ var describeTablesSQL = `SELECT described.*
 
 // catalog reads the definition of each table once.
 type catalog struct {
-	conn      *pgx.Conn
-	tables    map[int64]*table
-	named     map[string]*table // what readNamedTables has found, with nil for a name without a table
-	maxRows   int               // that one search may find
-	locksRows bool              // other sessions cannot change the rows that a search has found, or add rows that refer to them
+	conn    *pgx.Conn
+	tables  map[int64]*table
+	named   map[string]*table // what readNamedTables has found, with nil for a name without a table
+	maxRows int               // that one search may find
+
+	locksRows bool // other sessions cannot change the rows that a search has found, or add rows that refer to them
 
 	earlier []*changeSet // in a preview: what the statements before this one will have changed
 	plan    *writePlan   // while it searches for the other rows that refer to its own

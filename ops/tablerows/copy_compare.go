@@ -148,7 +148,7 @@ func (t *tablePair) addRow(was rowDigest, now *rowDigest, selection Selection) {
 		t.changed.add(was.address)
 	}
 
-	staysChanged := differsInExact && !returns || differsInCounted
+	staysChanged := (differsInExact && !returns) || differsInCounted
 	if staysChanged && t.stillChanged.count < maxCopiedRows {
 		t.stillChanged.add(was.address)
 	}

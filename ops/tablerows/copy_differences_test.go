@@ -57,7 +57,8 @@ func TestComparisonCountsChangedRowsByColumn(t *testing.T) {
 		{"only new rows", "INSERT INTO members (id) VALUES (11); INSERT INTO unused VALUES ('x')", ""},
 		{"the same values again", "UPDATE members SET email = email", ""},
 		{
-			"beside a deletion", "UPDATE members SET email = 'x', edited = now(); DELETE FROM members WHERE id = 1",
+			"beside a deletion",
+			"UPDATE members SET email = 'x', edited = now(); DELETE FROM members WHERE id = 1",
 			"members -1 ~9 email:9 edited:9",
 		},
 		{
@@ -75,11 +76,13 @@ func TestComparisonCountsChangedRowsByColumn(t *testing.T) {
 		{"a new column", "ALTER TABLE members ADD plan text DEFAULT 'free'", ""},
 		{"a dropped table that was empty", "DROP TABLE unused", ""},
 		{
-			"a renamed column", "ALTER TABLE members RENAME email TO mail; UPDATE members SET mail = '' WHERE id = 1",
+			"a renamed column",
+			"ALTER TABLE members RENAME email TO mail; UPDATE members SET mail = '' WHERE id = 1",
 			"members -0 ~1 mail:1",
 		},
 		{
-			"several tables", "DELETE FROM roles WHERE member = 1; UPDATE members SET note = 'x'",
+			"several tables",
+			"DELETE FROM roles WHERE member = 1; UPDATE members SET note = 'x'",
 			"members -0 ~10 note:10; roles -1 ~0",
 		},
 	} {

@@ -177,7 +177,7 @@ func (c *comparison) addSkippedTables(ctx context.Context, losses *Losses) error
 
 	var copiedTables, liveTables []*table
 	for _, pair := range skipped {
-		if !pair.copied.CanRead || !pair.IsDropped && !pair.live.CanRead {
+		if !pair.copied.CanRead || (!pair.IsDropped && !pair.live.CanRead) {
 			continue
 		}
 		copiedTables = append(copiedTables, pair.copied)

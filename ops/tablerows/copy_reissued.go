@@ -101,7 +101,8 @@ func (c *comparison) listSamples(ctx context.Context, pairs []*tablePair) (sampl
 		ids := slices.Concat(pair.live.KeyColumns, pair.live.referencedColumns())
 
 		for _, column := range columns {
-			if slices.Contains(ids, column.Name) && column.LastNumber != nil && slices.Contains(pair.columns, column.Name) {
+			isComparedID := slices.Contains(ids, column.Name) && slices.Contains(pair.columns, column.Name)
+			if isComparedID && column.LastNumber != nil {
 				samples = append(samples, c.newSample(pair, column))
 			}
 		}
@@ -153,7 +154,8 @@ func (c *comparison) checkSamples(ctx context.Context, empty []numberSample) err
 	return &ops.Error{
 		Message: "New rows of " + ops.PrintableName(reissued.pair.live.BareName) + " have the ids of other rows " +
 			"in the copy, as after a reset. Restoring rows would mix old and new data. Nothing was changed.",
-		Hint:  "To go back to the copy's data, choose “Replace data” on the card of the copy. That removes the new rows.",
+		Hint: "To go back to the copy's data, choose “Replace data” on the card of the copy. " +
+			"That removes the new rows.",
 		Cause: ErrReissuedKeys,
 	}
 }

@@ -105,7 +105,8 @@ func (d *distantRecovery) carryOut(line string) string {
 
 // measure logs a step, and returns its round trips.
 func (d *distantRecovery) measure(name string, step func() string, wantedText string) int {
-	before, start := d.network.RoundTrips(), time.Now()
+	before := d.network.RoundTrips()
+	start := time.Now()
 	text := step()
 	roundTrips := d.network.RoundTrips() - before
 	d.tb.Logf("%-20s %5d round trips %6.1f s", name, roundTrips, time.Since(start).Seconds())
