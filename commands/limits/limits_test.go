@@ -57,6 +57,24 @@ func TestTransferFindingNamesBackupsBeforeTheySuspendProject(t *testing.T) {
 	}
 }
 
+func TestTransferCountsOnlyTheRowsThatRegularBackupsRead(t *testing.T) {
+	var nightly backup.Backup
+	nightly.Contents.Tables = []backup.Table{
+		{Schema: "public", Name: "orders", Bytes: 10},
+		{Schema: "public", Name: "logs", Bytes: 90},
+	}
+	beforeMigration := nightly
+	beforeMigration.By = backup.ByMigration
+	nightly.WithoutRows = backup.OmittedTables{{Name: "public.logs"}}
+	rules := command.BackupRules{Schedule: "0 3 * * *", TimeZone: time.UTC}
+
+	transfer := estimateBackupTransfer(rules, []backup.Backup{beforeMigration, nightly}, time.Now())
+
+	if transfer.bytesPerBackup != 10 {
+		t.Errorf("got %d bytes for each backup, want the 10 of orders", transfer.bytesPerBackup)
+	}
+}
+
 func TestLimitAlarmBeginsOneWeekAheadAndSurvivesSmallChanges(t *testing.T) {
 	for name, test := range map[string]struct {
 		report Report

@@ -29,7 +29,7 @@ func prepareWorld(t *testing.T, w *worldtest.World, name string, instances int) 
 		w.StartWithStoppedClock(t) // otherwise the schedule is due if the test begins just before one of its times
 	case strings.HasPrefix(name, "backup_"):
 		w.File, w.Shop = "testdata/backup.yml", programtest.NewShop(t, databases)
-	case name == "migrate_on_rows.txt":
+	case name == "migrate_on_rows.txt", name == "without_rows.txt":
 		w.File, w.Shop = "testdata/rehearse.yml", programtest.NewShop(t, databases)
 		w.Shop.RehearsalURL = strings.Replace(clustertest.Start(t, nil).URL("postgres"), "sslmode=disable",
 			"sslmode=prefer", 1)
@@ -79,6 +79,23 @@ func prepareWorld(t *testing.T, w *worldtest.World, name string, instances int) 
 	case strings.HasPrefix(name, "migrate_"), strings.HasPrefix(name, "run_"), name == "indexes.txt":
 		w.File, w.Shop = "testdata/migrate.yml", programtest.NewShop(t, databases)
 	}
+
+	if strings.HasSuffix(name, "without_rows.txt") {
+		w.File = writeConfigWithoutRows(t, w.File)
+	}
+}
+
+// writeConfigWithoutRows returns the path of a copy of a configuration whose backups leave out request_logs.
+func writeConfigWithoutRows(t *testing.T, path string) string {
+	t.Helper()
+	original, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	const setting = "without_rows: [request_logs]"
+	addSetting := strings.NewReplacer("backup: {", "backup: {"+setting+", ", "backup:\n", "backup:\n      "+setting+"\n")
+	return configtest.WriteFile(t, addSetting.Replace(string(original)))
 }
 
 // writeConfigWithRedis returns the path of a copy of a configuration, which also names Redis.

@@ -25,6 +25,8 @@ type fakeRowSource struct {
 	selection   scratchdb.TableSelection // the last one
 	onCopied    func()
 	emptyTables []string
+
+	omittedTable string // in the schema public
 }
 
 func (f *fakeRowSource) CopyTables(
@@ -45,6 +47,8 @@ func (f *fakeRowSource) CopyTables(
 		return c, err
 	}
 	c.EmptyTables = f.emptyTables
+	c.OmittedTables = f.omittedTable
+	c.OmittedParts = []string{"public." + f.omittedTable}
 	name := "dbbot_scratch_" + newID()
 	clustertest.Exec(f.tb, server.Reveal(), "CREATE DATABASE "+name)
 	url := strings.Replace(server.Reveal(), "/postgres?", "/"+name+"?", 1)

@@ -1,0 +1,75 @@
+package restores_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/restores"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/backup/restore"
+	"github.com/dbbot/dbbot/ops/backup/service"
+	"github.com/dbbot/dbbot/ops/problem"
+)
+
+func TestWipeIsOfferedNoBackupThatLacksItsRows(t *testing.T) {
+	verified := &backup.Verification{Method: backup.VerifyByRestoring}
+	lacking, complete := BackupDaysAgo(0, verified), BackupDaysAgo(1, verified)
+	lacking.WithoutRows = backup.OmittedTables{{Name: "public.Log"}}
+	lacking.Contents.Tables = []backup.Table{{Schema: "public", Name: "users", Rows: 9}}
+
+	for name, tt := range map[string]struct {
+		emptied   string
+		stored    []backup.Backup
+		liveUsers int64
+		wantGreen backup.ID
+		want      string
+	}{
+		"no backup has them":   {`public."Log"`, []backup.Backup{lacking}, 9, "", "no backup has the rows of Log"},
+		"an older one has":     {`public."Log"`, []backup.Backup{lacking, complete}, 9, complete.ID, "leaves out the rows of Log"},
+		"a small table is hit": {`public."Log"`, []backup.Backup{lacking}, 0, "", "It has other lost data: 9 rows of users"},
+		"a saved table, too": {
+			`public."Log" public.users`, []backup.Backup{lacking}, 0, lacking.ID, "The rows of Log are not in this backup.",
+		},
+	} {
+		wipe := problem.Problem{Database: "orders", Kind: problem.DataWiped, Summary: "Rows are gone"}
+		wipe.Since = lacking.Started.Add(time.Hour)
+		wipe.EmptiedTables = strings.Fields(tt.emptied)
+		contents := service.StoreContents{ReadAt: BackupsReadAt, Backups: tt.stored}
+		users := backup.Table{Schema: "public", Name: "users", Rows: tt.liveUsers}
+		tools := BackupTools(contents)
+		tools.BackupReader = FakeBackupStore{Contents: contents, Live: []backup.LiveTable{{Table: users}}}
+		tools.Alarms = FakeRecords{Alarms: alarm.State{Open: []alarm.Incident{{Alarms: []alarm.Alarm{{Problem: wipe}}}}}}
+
+		view := Ask(t, tools, Ana, "restore orders").FirstAnswer()
+
+		green, _ := ops.Find(listButtons(view), func(b answer.Button) bool { return b.Style == answer.Primary })
+		offered, _ := green.Call.Args[command.RewindPointArg.Name].(string)
+		if offered != string(tt.wantGreen) || !strings.Contains(view.FormatText(), tt.want) {
+			t.Errorf("%s: offers %q in\n%s\nwant %q and %q", name, offered, view.FormatText(), tt.wantGreen, tt.want)
+		}
+	}
+}
+
+func TestEmptyTablesAreNamedWithTheirLiveRows(t *testing.T) {
+	for want, live := range map[string]restore.TableChange{
+		"Its 4 million rows stay in the previous database.":         {LiveRows: 4e6},
+		"Its roughly 4 million rows stay in the previous database.": {LiveRows: 4e6, IsEstimate: true},
+		"Its 1 row stays in the previous database.":                 {LiveRows: 1},
+		"Its rows stay in the previous database.":                   {LiveRows: -1, IsEstimate: true},
+		"Its rows are not in this backup.":                          {},
+	} {
+		live.Name = "public.logs"
+		preview := restore.Preview{WithoutRows: backup.OmittedTables{{Name: live.Name}}}
+		preview.Current.DataLoss = &restore.DataLoss{EmptiedTables: []restore.TableChange{live}}
+
+		if got := strings.Join(restores.DescribeEmptyTables(preview), " "); got != "logs will be empty. "+want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
