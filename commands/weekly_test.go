@@ -126,10 +126,13 @@ var weekCases = map[string]struct {
 	"storage runs out": {func(wf *weekFixture) { wf.storageLimit = 512 << 20 }, []string{
 		"1 thing to do", "Neon's storage limit is reached on", "events", "grew by 60 MB", "Backups",
 	}},
-	"rows are left out since yesterday": {func(wf *weekFixture) {
-		wf.storageLimit = 512 << 20
-		wf.Backups[0].WithoutRows = backup.OmittedTables{{Name: "public.events"}}
-	}, []string{"1 thing to do", "events", "grew by 60 MB", "7 of 7 verified, without the rows of events"}},
+	"rows are left out since yesterday": {
+		change: func(wf *weekFixture) {
+			wf.storageLimit = 512 << 20
+			wf.Backups[0].WithoutRows = backup.OmittedTables{{Name: "public.events"}}
+		},
+		want: []string{"1 thing to do", "events", "grew by 60 MB", "7 of 7 verified, without the rows of events"},
+	},
 	"repaired failures": {func(wf *weekFixture) { wf.fail("backup now", 2); wf.fail("migrate up", 4) }, []string{
 		"nothing to do", "7 of 7 verified, 1 failed", "3 applied, 1 failed",
 	}},

@@ -48,7 +48,8 @@ func TestReleasesRefuseABackupWithoutRowsAndKeepIt(t *testing.T) {
 					t.Errorf("%q: %v\n%s\nwant a refusal that names the newer version", args, err, output)
 				}
 			}
-			if got := i.run(release, "verify", "latest", "--store", i.store); !strings.Contains(got, string(complete.ID)) {
+			got := i.run(release, "verify", "latest", "--store", i.store)
+			if !strings.Contains(got, string(complete.ID)) {
 				t.Errorf("verify latest prints\n%s\nwant the complete backup %s", got, complete.ID)
 			}
 
@@ -64,14 +65,16 @@ func TestRetentionOfLastReleaseCountsNoBackupWithoutRows(t *testing.T) {
 	t.Parallel()
 	release := lastRelease(t)
 	i := newInstallation(t)
-	expired, complete := i.takeBackupWith(""), i.takeBackupWith("")
+	expired := i.takeBackupWith("")
+	complete := i.takeBackupWith("")
 	partial := i.takeBackupWith("without_rows: [orders], ")
 
 	const settings = "backup: {schedule: '0 3 * * *', keep: {last: 2}, "
 	i.writeFile("dbbot.yml", strings.Replace(i.readConfig(), "backup: {", settings, 1))
 	i.serve(release, func() {
 		i.waitForState("the schedule", "dbbot.schedules WHERE key = 'backup shop'")
-		clustertest.Exec(t, i.stateURL, "UPDATE dbbot.schedules SET since = since - interval '3 days' WHERE key = 'backup shop'")
+		const backdateSQL = "UPDATE dbbot.schedules SET since = since - interval '3 days' WHERE key = 'backup shop'"
+		clustertest.Exec(t, i.stateURL, backdateSQL)
 		i.waitForState("the backup", "dbbot.requests WHERE state = 'succeeded'")
 	})
 

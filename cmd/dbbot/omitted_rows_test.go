@@ -16,7 +16,8 @@ func TestTerminalNamesTheRowsThatABackupLeavesOut(t *testing.T) {
 	i.writeFile("dbbot.yml", strings.Replace(i.readConfig(), "backup: {", "backup: {without_rows: [logs, lgos], ", 1))
 	live := clustertest.QueryText(t, i.databaseURL, "SELECT current_database()::text")
 
-	const suffix, sentence = ", without the rows of logs", "The rows of logs are not in this backup."
+	const suffix = ", without the rows of logs"
+	const sentence = "The rows of logs are not in this backup."
 	const warning = "backup.without_rows names lgos, but there is no such table."
 	for _, tt := range []struct {
 		line string

@@ -216,7 +216,8 @@ func (d DatabaseBackups) DescribeOtherVerified(excluded backup.ID) string {
 	for _, b := range d.Backups {
 		if b.IsVerified() && b.ID != excluded {
 			age := answer.FormatElapsed(d.ReadAt, b.Started)
-			return fmt.Sprintf("%s is %s, taken %s ago%s.", nameGoodBackup(b), b.ID, age, b.WithoutRows.FormatSuffix())
+			omitted := b.WithoutRows.FormatSuffix()
+			return fmt.Sprintf("%s is %s, taken %s ago%s.", nameGoodBackup(b), b.ID, age, omitted)
 		}
 	}
 	return "No other backup of " + answer.ShortName(d.Target.Database) + " is verified."

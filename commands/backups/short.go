@@ -22,7 +22,8 @@ func describeSavedData(m backup.Manifest) string {
 		rows += table.Rows
 	}
 
-	size, tables := answer.FormatBytes(m.StoredBytes()), ops.FormatCount(len(m.SavedTables()), "table")
+	size := answer.FormatBytes(m.StoredBytes())
+	tables := ops.FormatCount(len(m.SavedTables()), "table")
 	switch {
 	case len(m.Contents.Tables) == 0: // a list of backups has the contents of the newest one only
 		return size

@@ -1,7 +1,6 @@
 package migrations
 
 import (
-	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/review"
@@ -39,7 +38,7 @@ func (b backupRequirement) describeLackedRows() string {
 
 func (b backupRequirement) newLackedRowsError(requirement string) error {
 	return &ops.Error{
-		Message: answer.JoinNonEmpty(" ", requirement+".", b.describeLackedRows(), "It does not count for this change."),
+		Message: requirement + ". " + b.describeLackedRows() + " It does not count for this change.",
 		Hint:    "Remove backup: never from the policy's rule. dbbot then takes a complete backup first.",
 	}
 }

@@ -12,9 +12,11 @@ import (
 )
 
 func TestBackupWithoutRowsDoesNotCountForTheirTable(t *testing.T) {
-	const harmless, lossy = "migrate up 1 orders", "migrate up orders"
+	const harmless = "migrate up 1 orders"
+	const lossy = "migrate up orders"
 	required := policy.Rule{RequireBackup: time.Hour}
 	never := policy.Rule{Backup: policy.NoBackup}
+	requiredButNever := policy.Rule{RequireBackup: time.Hour, Backup: policy.NoBackup}
 	orders := backup.OmittedTable{Name: "public.orders"}
 	partition := backup.OmittedTable{Name: "public.orders_1", Parents: []string{"public.orders"}}
 
@@ -28,10 +30,8 @@ func TestBackupWithoutRowsDoesNotCountForTheirTable(t *testing.T) {
 		"a partition":   {harmless, required, partition, "leaves out the rows of orders_1"},
 		"another table": {harmless, required, backup.OmittedTable{Name: "public.logs"}, ""},
 		"not required":  {harmless, policy.Rule{}, orders, ""},
-		"a loss":        {lossy, never, orders, "Only a backup can undo this. The latest backup leaves out the rows of orders."},
-		"none is taken": {
-			harmless, policy.Rule{RequireBackup: time.Hour, Backup: policy.NoBackup}, orders, "It does not count for this change.",
-		},
+		"a loss":        {lossy, never, orders, "can undo this. The latest backup leaves out the rows of orders."},
+		"none is taken": {harmless, requiredButNever, orders, "It does not count for this change."},
 	} {
 		newest := backupOfAge(time.Minute)
 		newest.WithoutRows = backup.OmittedTables{tt.omitted}
@@ -49,7 +49,7 @@ func TestBackupWithoutRowsDoesNotCountForTheirTable(t *testing.T) {
 		takesBackup := strings.Contains(string(planned.Plan), `"backup":"before"`)
 		wantsBackup := tt.rule.Backup == "" && tt.want != ""
 		if !strings.Contains(got, tt.want) || takesBackup != wantsBackup || (err != nil) != (name == "none is taken") {
-			t.Errorf("%s: takes a backup: %t, and says\n%s\nwant %t and %q", name, takesBackup, got, wantsBackup, tt.want)
+			t.Errorf("%s: backup first: %t\n%s\nwant %t and %q", name, takesBackup, got, wantsBackup, tt.want)
 		}
 	}
 }

@@ -111,7 +111,8 @@ func (t Tools) omittedLossSection(
 		typed := answer.LiteralSpan("/db " + command.FormatCall(look))
 		section.Lines = append(section.Lines, answer.Textf("If other tables have lost rows, too: %v", typed))
 	case len(lost) > 0:
-		section.Lines = append(section.Lines, answer.Textf("It has other lost data: %v.", backups.DescribeLostRows(lost)))
+		others := answer.Textf("It has other lost data: %v.", backups.DescribeLostRows(lost))
+		section.Lines = append(section.Lines, others)
 		section.Buttons = append(section.Buttons, answer.Button{Name: "Restore other tables to a copy", Call: look})
 	}
 	return section

@@ -19,10 +19,14 @@ import (
 
 func TestWipeIsOfferedNoBackupThatLacksItsRows(t *testing.T) {
 	verified := &backup.Verification{Method: backup.VerifyByRestoring}
-	lacking, complete := BackupDaysAgo(0, verified), BackupDaysAgo(1, verified)
+	lacking := BackupDaysAgo(0, verified)
+	complete := BackupDaysAgo(1, verified)
 	lacking.WithoutRows = backup.OmittedTables{{Name: "public.Log"}}
 	lacking.Contents.Tables = []backup.Table{{Schema: "public", Name: "users", Rows: 9}}
+	onlyLacking := []backup.Backup{lacking}
+	both := []backup.Backup{lacking, complete}
 
+	const log = `public."Log"`
 	for name, tt := range map[string]struct {
 		emptied   string
 		stored    []backup.Backup
@@ -30,12 +34,10 @@ func TestWipeIsOfferedNoBackupThatLacksItsRows(t *testing.T) {
 		wantGreen backup.ID
 		want      string
 	}{
-		"no backup has them":   {`public."Log"`, []backup.Backup{lacking}, 9, "", "no backup has the rows of Log"},
-		"an older one has":     {`public."Log"`, []backup.Backup{lacking, complete}, 9, complete.ID, "leaves out the rows of Log"},
-		"a small table is hit": {`public."Log"`, []backup.Backup{lacking}, 0, "", "It has other lost data: 9 rows of users"},
-		"a saved table, too": {
-			`public."Log" public.users`, []backup.Backup{lacking}, 0, lacking.ID, "The rows of Log are not in this backup.",
-		},
+		"no backup has them":   {log, onlyLacking, 9, "", "no backup has the rows of Log"},
+		"an older one has":     {log, both, 9, complete.ID, "leaves out the rows of Log"},
+		"a small table is hit": {log, onlyLacking, 0, "", "It has other lost data: 9 rows of users"},
+		"a saved table, too":   {log + " public.users", onlyLacking, 0, lacking.ID, "Log are not in this backup."},
 	} {
 		wipe := problem.Problem{Database: "orders", Kind: problem.DataWiped, Summary: "Rows are gone"}
 		wipe.Since = lacking.Started.Add(time.Hour)
@@ -44,7 +46,8 @@ func TestWipeIsOfferedNoBackupThatLacksItsRows(t *testing.T) {
 		users := backup.Table{Schema: "public", Name: "users", Rows: tt.liveUsers}
 		tools := BackupTools(contents)
 		tools.BackupReader = FakeBackupStore{Contents: contents, Live: []backup.LiveTable{{Table: users}}}
-		tools.Alarms = FakeRecords{Alarms: alarm.State{Open: []alarm.Incident{{Alarms: []alarm.Alarm{{Problem: wipe}}}}}}
+		incident := alarm.Incident{Alarms: []alarm.Alarm{{Problem: wipe}}}
+		tools.Alarms = FakeRecords{Alarms: alarm.State{Open: []alarm.Incident{incident}}}
 
 		view := Ask(t, tools, Ana, "restore orders").FirstAnswer()
 
@@ -58,11 +61,11 @@ func TestWipeIsOfferedNoBackupThatLacksItsRows(t *testing.T) {
 
 func TestEmptyTablesAreNamedWithTheirLiveRows(t *testing.T) {
 	for want, live := range map[string]restore.TableChange{
-		"Its 4 million rows stay in the previous database.":         {LiveRows: 4e6},
-		"Its roughly 4 million rows stay in the previous database.": {LiveRows: 4e6, IsEstimate: true},
-		"Its 1 row stays in the previous database.":                 {LiveRows: 1},
-		"Its rows stay in the previous database.":                   {LiveRows: -1, IsEstimate: true},
-		"Its rows are not in this backup.":                          {},
+		"Its 4.2 million rows stay in the previous database.":         {LiveRows: 4.2e6},
+		"Its roughly 4.2 million rows stay in the previous database.": {LiveRows: 4.2e6, IsEstimate: true},
+		"Its 1 row stays in the previous database.":                   {LiveRows: 1},
+		"Its rows stay in the previous database.":                     {LiveRows: -1, IsEstimate: true},
+		"Its rows are not in this backup.":                            {},
 	} {
 		live.Name = "public.logs"
 		preview := restore.Preview{WithoutRows: backup.OmittedTables{{Name: live.Name}}}

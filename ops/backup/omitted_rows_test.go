@@ -25,7 +25,8 @@ func newBackupsWithoutRows(t *testing.T, nights ...string) []Backup {
 }
 
 func TestOmittedRowsAreUnknownAndNotLost(t *testing.T) {
-	const complete, without = "orders=500 logs=9000", "orders=500 logs=-1"
+	const complete = "orders=500 logs=9000"
+	const without = "orders=500 logs=-1"
 
 	for name, tt := range map[string]struct {
 		nights    []string
@@ -69,7 +70,7 @@ func TestOmittedRowsAreUnknownAndNotLost(t *testing.T) {
 
 		last, lost := findLoss(all)
 
-		if lost != tt.want || lost != "" && last.ID != all[tt.wantIndex].ID {
+		if lost != tt.want || (lost != "" && last.ID != all[tt.wantIndex].ID) {
 			t.Errorf("%s: %s has %q, want %q in %s", name, last.ID, lost, tt.want, all[tt.wantIndex].ID)
 		}
 	}
@@ -137,8 +138,8 @@ func TestOmittedPartitionHidesNoLostRows(t *testing.T) {
 
 	lost := b.ListLostRows([]LiveTable{{Table: partition("e_1", 9000)}, {Table: partition("e_2", 100)}})
 
-	if got, want := fmt.Sprint(lost), "[{public.e 400 false}]"; got != want {
-		t.Errorf("got %s, want %s", got, want)
+	if want := "[{public.e 400 false}]"; fmt.Sprint(lost) != want {
+		t.Errorf("got %v, want %s", lost, want)
 	}
 }
 

@@ -239,7 +239,8 @@ func printDataLoss(printLine func(format string, args ...any), preview restore.P
 		if len(loss.EmptiedTables) > 0 {
 			subject = "Every other table"
 		}
-		printLine("All changes since %s UTC will no longer be live. %s still has the same number of rows.", since, subject)
+		printLine("All changes since %s UTC will no longer be live. %s still has the same number of rows.",
+			since, subject)
 		return
 	}
 	printLine("All changes since %s UTC will no longer be live:", since)

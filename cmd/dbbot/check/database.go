@@ -262,8 +262,8 @@ func (ic installationChecker) checkCanTakeBackups(
 		return
 	}
 	report.addOK(fmt.Sprintf("ready: %s, %s, with %s, to %s%s",
-		ops.FormatCount(preview.TableCount, "table"), ops.Bytes(preview.TableBytes), preview.DumpProgram, preview.StoreLocation,
-		preview.WithoutRows.FormatSuffix()))
+		ops.FormatCount(preview.TableCount, "table"), ops.Bytes(preview.TableBytes), preview.DumpProgram,
+		preview.StoreLocation, preview.WithoutRows.FormatSuffix()))
 	for _, warning := range preview.WithoutRowsWarnings {
 		report.addWarning(warning, "")
 	}

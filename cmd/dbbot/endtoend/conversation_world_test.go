@@ -94,7 +94,9 @@ func writeConfigWithoutRows(t *testing.T, path string) string {
 	}
 
 	const setting = "without_rows: [request_logs]"
-	addSetting := strings.NewReplacer("backup: {", "backup: {"+setting+", ", "backup:\n", "backup:\n      "+setting+"\n")
+	addSetting := strings.NewReplacer(
+		"backup: {", "backup: {"+setting+", ",
+		"backup:\n", "backup:\n      "+setting+"\n")
 	return configtest.WriteFile(t, addSetting.Replace(string(original)))
 }
 

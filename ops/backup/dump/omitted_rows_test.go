@@ -1,7 +1,6 @@
 package dump
 
 import (
-	"net/url"
 	"slices"
 	"strings"
 	"testing"
@@ -15,7 +14,8 @@ import (
 
 const logsSQL = `CREATE TABLE users (id int PRIMARY KEY);
 	INSERT INTO users VALUES (1);
-	CREATE TABLE logs (id serial PRIMARY KEY, user_id int REFERENCES users, twice int GENERATED ALWAYS AS (id * 2) STORED);
+	CREATE TABLE logs (id serial PRIMARY KEY, user_id int REFERENCES users,
+		twice int GENERATED ALWAYS AS (id * 2) STORED);
 	INSERT INTO logs (user_id) SELECT 1 FROM generate_series(1, 50);
 	CREATE TABLE logs_kept AS SELECT 1 AS id;
 	CREATE VIEW recent AS SELECT id FROM logs;
@@ -41,11 +41,11 @@ func TestBackupWithoutRowsRestoresWithPgRestore(t *testing.T) {
 
 		m := readManifest(t, f, f.takeBackup(t).ID)
 
-		if got, want := m.WithoutRows.String(), `Odd "one".a.* $b, events, logs`; got != want {
-			t.Errorf("omitted tables = %s with the warnings %q, want %s", got, m.WithoutRowsWarnings, want)
+		if want := `Odd "one".a.* $b, events, logs`; m.WithoutRows.String() != want {
+			t.Errorf("omitted tables = %s with the warnings %q, want %s", m.WithoutRows, m.WithoutRowsWarnings, want)
 		}
 		if m.Format != backup.ManifestFormatWithoutRows || m.RestoredBytes() >= m.Server.Bytes {
-			t.Errorf("format %d, %d of %d bytes, want format 2 and fewer bytes", m.Format, m.RestoredBytes(), m.Server.Bytes)
+			t.Errorf("format %d, %d of %d bytes, want 2 and fewer bytes", m.Format, m.RestoredBytes(), m.Server.Bytes)
 		}
 		hashed := ops.Map(m.Contents.MaterializedViews, func(view backup.Table) string { return view.Name })
 		if got := m.WithoutRows.ListViews(); !slices.Equal(got, []string{"public.daily"}) || len(hashed) != 1 {
@@ -130,7 +130,8 @@ func TestNamesOfWithoutRowsSaveMoreInDoubt(t *testing.T) {
 		check.close()
 
 		testkit.FailOnError(t, check.combineFaults(f.Options))
-		got, warnings := check.preview.WithoutRows.String(), strings.Join(check.preview.WithoutRowsWarnings, " ")
+		got := check.preview.WithoutRows.String()
+		warnings := strings.Join(check.preview.WithoutRowsWarnings, " ")
 		if got != tt.want || !strings.Contains(warnings, tt.warning) || (warnings == "") != (tt.warning == "") {
 			t.Errorf("%s: omits %q and warns %q, want %q and %q", tt.names, got, warnings, tt.want, tt.warning)
 		}
@@ -163,8 +164,7 @@ func TestWithoutRowsFindsNamesInTheEncodingOfTheDatabase(t *testing.T) {
 	t.Parallel()
 	server := clustertest.Start(t, nil)
 	clustertest.Exec(t, server.URL("postgres"), "CREATE DATABASE shop ENCODING LATIN1 LOCALE 'C' TEMPLATE template0")
-	clustertest.Exec(t, server.URL("shop")+"&"+url.Values{"client_encoding": {"UTF8"}}.Encode(),
-		`CREATE TABLE "aufrufe_ä" AS SELECT 1 AS id`)
+	clustertest.Exec(t, server.URL("shop")+"&client_encoding=UTF8", `CREATE TABLE "aufrufe_ä" AS SELECT 1 AS id`)
 	f := newFixture(t, server.URL("shop"))
 	f.WithoutRows = []string{"aufrufe_ä"}
 

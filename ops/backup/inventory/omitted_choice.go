@@ -51,54 +51,54 @@ type omissionChoice struct {
 
 // chooseOmission saves the rows of a listed table whenever a restore might need them.
 func chooseOmission(names []string, tables []catalogueTable) Omission {
-	c := omissionChoice{
+	o := omissionChoice{
 		tables: tables,
 		byOID:  map[uint32]catalogueTable{},
 		listed: map[uint32][]catalogueTable{},
 	}
 	for _, table := range tables {
-		c.byOID[table.OID] = table
+		o.byOID[table.OID] = table
 	}
 
 	for _, name := range names {
-		c.addListedTable(strings.TrimSpace(name))
+		o.addListedTable(strings.TrimSpace(name))
 	}
 	for hasChanged := true; hasChanged; { // a table that is saved after all may need another one
-		hasChanged = c.saveNeededTable()
+		hasChanged = o.saveNeededTable()
 	}
-	return c.buildOmission()
+	return o.buildOmission()
 }
 
-func (c *omissionChoice) warn(format string, args ...any) {
-	c.warnings = append(c.warnings, fmt.Sprintf(format, args...))
+func (o *omissionChoice) warn(format string, args ...any) {
+	o.warnings = append(o.warnings, fmt.Sprintf(format, args...))
 }
 
 // addListedTable ignores the letter case, unless a table has exactly this name.
-func (c *omissionChoice) addListedTable(name string) {
-	found := c.findTables(func(spelling string) bool { return spelling == name })
+func (o *omissionChoice) addListedTable(name string) {
+	found := o.findTables(func(spelling string) bool { return spelling == name })
 	if len(found) == 0 {
-		found = c.findTables(func(spelling string) bool { return strings.EqualFold(spelling, name) })
+		found = o.findTables(func(spelling string) bool { return strings.EqualFold(spelling, name) })
 	}
 
 	switch len(found) {
 	case 0:
-		c.warn("backup.without_rows names %s, but there is no such table. %s",
-			ops.PrintableName(name), c.suggestCorrection(name))
+		o.warn("backup.without_rows names %s, but there is no such table. %s",
+			ops.PrintableName(name), o.suggestCorrection(name))
 	case 1:
-		c.listed[found[0].OID] = c.listWithPartitions(found[0])
+		o.listed[found[0].OID] = o.listWithPartitions(found[0])
 	default:
-		c.warn("backup.without_rows names %s, which could mean %d tables, so their rows are saved. "+
+		o.warn("backup.without_rows names %s, which could mean %d tables, so their rows are saved. "+
 			"Write the exact name in double quotes.", ops.PrintableName(name), len(found))
 	}
 }
 
-func (c *omissionChoice) findTables(matches func(spelling string) bool) []catalogueTable {
-	return ops.Filter(c.tables, func(t catalogueTable) bool { return slices.ContainsFunc(t.listSpellings(), matches) })
+func (o *omissionChoice) findTables(matches func(spelling string) bool) []catalogueTable {
+	return ops.Filter(o.tables, func(t catalogueTable) bool { return slices.ContainsFunc(t.listSpellings(), matches) })
 }
 
-func (c *omissionChoice) suggestCorrection(name string) string {
+func (o *omissionChoice) suggestCorrection(name string) string {
 	hasName := func(t catalogueTable) bool { return strings.EqualFold(t.Name, strings.Trim(name, `"`)) }
-	if table, isFound := ops.Find(c.tables, hasName); isFound {
+	if table, isFound := ops.Find(o.tables, hasName); isFound {
 		return "If you mean " + table.shortenName() + ", write it with its schema."
 	}
 	if strings.ContainsAny(name, "*%?,") {
@@ -108,30 +108,30 @@ func (c *omissionChoice) suggestCorrection(name string) string {
 }
 
 // listWithPartitions skips foreign tables, whose rows no backup has.
-func (c *omissionChoice) listWithPartitions(table catalogueTable) []catalogueTable {
+func (o *omissionChoice) listWithPartitions(table catalogueTable) []catalogueTable {
 	parts := []catalogueTable{table}
 	for _, oid := range table.Children {
-		if partition, exists := c.byOID[oid]; exists && table.IsPartitioned {
-			parts = append(parts, c.listWithPartitions(partition)...)
+		if partition, exists := o.byOID[oid]; exists && table.IsPartitioned {
+			parts = append(parts, o.listWithPartitions(partition)...)
 		}
 	}
 	return parts
 }
 
 // saveNeededTable removes the first listed table whose rows must be saved. It returns false if there is none.
-func (c *omissionChoice) saveNeededTable() bool {
+func (o *omissionChoice) saveNeededTable() bool {
 	isOmitted := map[uint32]bool{}
-	for _, parts := range c.listed {
+	for _, parts := range o.listed {
 		for _, part := range parts {
 			isOmitted[part.OID] = true
 		}
 	}
 
-	for _, table := range c.tables {
-		for _, part := range c.listed[table.OID] {
-			if reason := c.explainNeed(part, isOmitted); reason != "" {
-				c.warn("The rows of %s are saved despite backup.without_rows, because %s.", table.shortenName(), reason)
-				delete(c.listed, table.OID)
+	for _, table := range o.tables {
+		for _, part := range o.listed[table.OID] {
+			if reason := o.explainNeed(part, isOmitted); reason != "" {
+				o.warn("The rows of %s are saved despite backup.without_rows, because %s.", table.shortenName(), reason)
+				delete(o.listed, table.OID)
 				return true
 			}
 		}
@@ -140,9 +140,9 @@ func (c *omissionChoice) saveNeededTable() bool {
 }
 
 // explainNeed returns "" if a restore does not need the rows.
-func (c *omissionChoice) explainNeed(table catalogueTable, isOmitted map[uint32]bool) string {
+func (o *omissionChoice) explainNeed(table catalogueTable, isOmitted map[uint32]bool) string {
 	const fix = ". List both tables, or neither"
-	isSaved := func(oid uint32) bool { return !isOmitted[oid] && c.byOID[oid].OID != 0 }
+	isSaved := func(oid uint32) bool { return !isOmitted[oid] && o.byOID[oid].OID != 0 }
 
 	if table.IsHistory {
 		return "it is a migration history. Remove it from the list"
@@ -151,24 +151,24 @@ func (c *omissionChoice) explainNeed(table catalogueTable, isOmitted map[uint32]
 		return "it belongs to dbbot. Remove it from the list"
 	}
 	if oid, isFound := ops.Find(table.Referrers, isSaved); isFound {
-		return c.byOID[oid].shortenName() + " has a foreign key to it" + fix
+		return o.byOID[oid].shortenName() + " has a foreign key to it" + fix
 	}
 	if oid, isFound := ops.Find(table.Children, isSaved); isFound {
-		return c.byOID[oid].shortenName() + " inherits from it" + fix
+		return o.byOID[oid].shortenName() + " inherits from it" + fix
 	}
 	return ""
 }
 
-func (c *omissionChoice) buildOmission() Omission {
-	omission := Omission{Warnings: c.warnings}
-	for _, table := range c.tables {
-		parts, isListed := c.listed[table.OID]
+func (o *omissionChoice) buildOmission() Omission {
+	omission := Omission{Warnings: o.warnings}
+	for _, table := range o.tables {
+		parts, isListed := o.listed[table.OID]
 		if !isListed {
 			continue
 		}
 
-		parents := c.listParents(table)
-		isPartOfListed := func(t catalogueTable) bool { return t.IsPartitioned && c.listed[t.OID] != nil }
+		parents := o.listParents(table)
+		isPartOfListed := func(t catalogueTable) bool { return t.IsPartitioned && o.listed[t.OID] != nil }
 		if slices.ContainsFunc(parents, isPartOfListed) {
 			continue
 		}
@@ -185,10 +185,10 @@ func (c *omissionChoice) buildOmission() Omission {
 }
 
 // listParents returns the parents of all levels.
-func (c *omissionChoice) listParents(child catalogueTable) (parents []catalogueTable) {
-	for _, table := range c.tables {
+func (o *omissionChoice) listParents(child catalogueTable) (parents []catalogueTable) {
+	for _, table := range o.tables {
 		if slices.Contains(table.Children, child.OID) {
-			parents = append(append(parents, table), c.listParents(table)...)
+			parents = append(append(parents, table), o.listParents(table)...)
 		}
 	}
 	return parents

@@ -46,8 +46,10 @@ func TestBackupWithoutRowsPassesVerificationAndNeedsLessRoom(t *testing.T) {
 	taken, err := s.TakeAndVerify(t.Context(), d.Name, Origin{}, ignoreProgress)
 	testkit.FailOnError(t, err)
 
-	const note = "The rows of logs are not in this backup. A restore computes the materialized view paths without these rows."
-	if v := taken.LastVerification; !taken.IsTestRestored() || v.IncompleteObjects != nil || fmt.Sprint(v.Notes) != "["+note+"]" {
+	const note = "The rows of logs are not in this backup. " +
+		"A restore computes the materialized view paths without these rows."
+	v := taken.LastVerification
+	if !taken.IsTestRestored() || v.IncompleteObjects != nil || fmt.Sprint(v.Notes) != "["+note+"]" {
 		t.Errorf("verification = %+v, want a restore without differences, and only the note %q", v, note)
 	}
 	read, err := s.VerifyAndRecord(t.Context(), d.Name, taken.ID, backup.VerifyByReading, Origin{}, ignoreProgress)
@@ -67,7 +69,7 @@ func TestBackupWithoutRowsPassesVerificationAndNeedsLessRoom(t *testing.T) {
 		"check":            next.Server.Bytes - newExpectedManifest(d.Name, next).RestoredBytes(),
 	} {
 		if fmt.Sprint(savedBytes) != logBytes {
-			t.Errorf("%s needs %d bytes less than the database has, want the %s of the logs", place, savedBytes, logBytes)
+			t.Errorf("%s needs %d bytes less, want the %s of the logs", place, savedBytes, logBytes)
 		}
 	}
 }
@@ -95,7 +97,8 @@ func TestRestoreNamesTheTablesThatItLeavesEmpty(t *testing.T) {
 	}
 
 	report, err := s.Restore(t.Context(), d.Name, id, Destination{ReplacesLive: true}, Origin{}, ignoreProgress)
-	if err != nil || report.WithoutRows.String() != "logs" || len(report.IncompleteTables)+len(report.IncompleteObjects) > 0 {
+	differenceCount := len(report.IncompleteTables) + len(report.IncompleteObjects)
+	if err != nil || report.WithoutRows.String() != "logs" || differenceCount > 0 {
 		t.Fatalf("report = %+v, %v, want that it names the logs, and nothing else", report, err)
 	}
 	const insertSQL = "INSERT INTO logs (path) VALUES ('/') RETURNING id::text"
@@ -145,7 +148,7 @@ func TestRestoreAtSupabaseNamesOnlyTheEmptiedTablesOfTheApplication(t *testing.T
 	s := newServiceOfTest(t, d)
 	taken, err := s.TakeAndVerify(t.Context(), d.Name, Origin{}, ignoreProgress)
 	if err != nil || len(taken.WithoutRows) != 2 {
-		t.Fatalf("omitted %v with the warnings %q, %v, want both tables", taken.WithoutRows, taken.WithoutRowsWarnings, err)
+		t.Fatalf("omitted %v, warnings %q, %v, want both tables", taken.WithoutRows, taken.WithoutRowsWarnings, err)
 	}
 
 	over := Destination{ReplacesLive: true}
@@ -157,7 +160,8 @@ func TestRestoreAtSupabaseNamesOnlyTheEmptiedTablesOfTheApplication(t *testing.T
 	const countSQL = "SELECT count(*)::text FROM logs"
 	report, err := s.Restore(t.Context(), d.Name, taken.ID, over, Origin{}, ignoreProgress)
 	testkit.FailOnError(t, err)
-	if got := clustertest.QueryText(t, d.LiveURL.Reveal(), countSQL); got != "0" || report.WithoutRows.String() != "logs" {
+	got := clustertest.QueryText(t, d.LiveURL.Reveal(), countSQL)
+	if got != "0" || report.WithoutRows.String() != "logs" {
 		t.Errorf("%s logs after %+v, want none, and that the report says so", got, report)
 	}
 
@@ -177,7 +181,8 @@ func BenchmarkVerifiedBackupWithoutRows(b *testing.B) {
 	orderCount := clustertest.BenchmarkSize(250_000, 1000)
 
 	server := clustertest.Start(b, map[string]string{"shared_buffers": "256MB", "max_wal_size": "4GB"})
-	admin, url := server.URL("postgres"), server.URL("shop")
+	admin := server.URL("postgres")
+	url := server.URL("shop")
 	clustertest.Exec(b, admin, "CREATE DATABASE shop")
 	clustertest.Exec(b, url, fmt.Sprintf(tableSQL, "orders", orderCount), fmt.Sprintf(tableSQL, "logs", 9*orderCount))
 	clustertest.Exec(b, url, "VACUUM ANALYZE")
@@ -201,7 +206,7 @@ func BenchmarkVerifiedBackupWithoutRows(b *testing.B) {
 			Run: func() {
 				taken, err := s.TakeAndVerify(b.Context(), "shop", Origin{}, ignoreProgress)
 				if err != nil || !taken.IsTestRestored() || len(taken.WithoutRows) != len(withoutRows) {
-					b.Fatalf("verification = %+v, %v, want a restore without %v", taken.LastVerification, err, withoutRows)
+					b.Fatalf("got %+v, %v, want a restore without %v", taken.LastVerification, err, withoutRows)
 				}
 			},
 		}

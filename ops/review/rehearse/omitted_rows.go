@@ -21,7 +21,9 @@ func (t Trace) SelectAffectedTables(steps []lint.ParsedStep, tables []string) []
 	for _, step := range t.Steps {
 		for _, statement := range step.Statements {
 			for _, lock := range statement.Trace.Locks {
-				isChanged[lock.Relation] = isChanged[lock.Relation] || lock.Mode != "" && lock.Mode != locking.RowExclusive
+				if lock.Mode != "" && lock.Mode != locking.RowExclusive {
+					isChanged[lock.Relation] = true
+				}
 			}
 		}
 	}
@@ -34,10 +36,13 @@ func (t Trace) SelectAffectedTables(steps []lint.ParsedStep, tables []string) []
 
 // explainOmittedRows returns a sentence if the result may depend on rows that the backup leaves out, otherwise "".
 func (r *rehearsalRun) explainOmittedRows(t *Trace) string {
-	steps, failure := r.steps, t.Failure
-	if len(t.OmittedTables) == 0 || failure != nil && !canBeCausedByRows(failure.Code) {
+	failure := t.Failure
+	failsWithAnyRows := failure != nil && !canBeCausedByRows(failure.Code)
+	if t.OmittedTables == "" || failsWithAnyRows {
 		return ""
 	}
+
+	steps := r.steps
 	if failure != nil {
 		steps = steps[:failure.Step+1]
 	}

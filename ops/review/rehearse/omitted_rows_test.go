@@ -15,7 +15,8 @@ const auditedOrdersSQL = `;
 	INSERT INTO users VALUES (1);
 	CREATE TABLE logs (id int UNIQUE, user_id int REFERENCES users);
 	CREATE INDEX by_user ON logs (user_id);
-	CREATE FUNCTION audit() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO logs DEFAULT VALUES; RETURN NULL; END';
+	CREATE FUNCTION audit() RETURNS trigger LANGUAGE plpgsql
+		AS 'BEGIN INSERT INTO logs DEFAULT VALUES; RETURN NULL; END';
 	CREATE TRIGGER audit AFTER UPDATE ON orders EXECUTE FUNCTION audit()`
 
 func TestRehearsalOnRowsGivesNoResultThatOmittedRowsCouldChange(t *testing.T) {
