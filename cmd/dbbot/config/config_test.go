@@ -150,6 +150,7 @@ var invalidDatabases = map[string]struct{ line, field, wantText string }{
 	"limit":     {"name: b\n    backup: {store: 'file:///x', limit: -1h}", "databases[1].backup.limit", "must not be negative"},
 	"digest":    {"name: b\n    backup: {store: 'file:///x', digest: weekly}", "databases[1].backup.digest", "five fields"},
 	"stanza":    {"name: b\n    backup: {store: 'file:///x', pgbackrest: {}}", "databases[1].backup.pgbackrest.stanza", "is missing"},
+	"no table":  {"name: b\n    backup: {store: 'file:///x', without_rows: [' ']}", "databases[1].backup.without_rows[0]", "is missing"},
 	"identity":  {"name: b\n    backup: {store: 'file:///x', identity: swordfish}", "databases[1].backup.identity", "is not an age identity"},
 	"key in it": {"name: b\n    backup: {store: 's3://id:swordfish@bucket/x'}", "databases[1].backup.store", "contains a user or a password"},
 	"no backup": {"name: b\n    environment: staging\n    migrations: {tool: prisma, dir: x}\npolicy: [{environments: ['*'], change: {allow: [everyone], require_backup: 24h}}]", "databases[1].backup", "requires a backup before a migration"},
