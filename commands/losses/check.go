@@ -3,7 +3,6 @@
 package losses
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -102,7 +101,10 @@ func (t Tools) compareContents(
 	}
 
 	if now.Watched != nil { // a migration may have ended between the status and the estimates
-		now.Watched = cmp.Or(t.readWatchedHistories(ctx, database), now.Watched)
+		now.Watched, err = t.readWatchedHistories(ctx, database)
+		if err != nil {
+			return earlier, err
+		}
 	}
 
 	now.Approved, err = t.readApproved(ctx, database, since)

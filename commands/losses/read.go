@@ -71,18 +71,18 @@ func findCompleteState(value any) *toolhistory.State {
 	return &state
 }
 
-// readWatchedHistories reads more than a status does. It returns nil if it cannot read all of them.
-func (t Tools) readWatchedHistories(ctx context.Context, database string) *toolhistory.State {
+// readWatchedHistories reads more than a status does. It returns nil if the role may not read all of them.
+func (t Tools) readWatchedHistories(ctx context.Context, database string) (*toolhistory.State, error) {
 	source := history.AllTools{ReadsEarlierSums: true}
 	var answer postgres.Reading[json.RawMessage]
 	header := t.Server.RunQueries(ctx, database, postgres.HistoryQueryInto(source, &answer))
-	if cmp.Or(header.Down, answer.Fault) != nil {
-		return nil
+	if fault := cmp.Or(header.Down, answer.Fault); fault != nil {
+		return nil, fault
 	}
 
 	value, err := source.DecodeForStatus(answer.Value, nil)
 	if err != nil {
-		return nil
+		return nil, err
 	}
-	return findCompleteState(value)
+	return findCompleteState(value), nil
 }
