@@ -1,7 +1,6 @@
 package restores
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -32,9 +31,8 @@ func compareReplacement(replaced, replacement *toolhistory.State) undoneMigratio
 		return undoneMigrations{Comparison: replaced.CompareWith(*replacement)}
 	}
 
-	known := cmp.Or(replaced, replacement)
-	usesNoTool := known != nil && len(known.Tables) == 0
-	return undoneMigrations{isUnknown: !usesNoTool}
+	hasNothingToUndo := replaced != nil && len(replaced.Tables) == 0
+	return undoneMigrations{isUnknown: !hasNothingToUndo}
 }
 
 func (u undoneMigrations) listUndone() []toolhistory.Change {

@@ -83,3 +83,39 @@ func TestUndoSaysIfItCannotCompareTheHistories(t *testing.T) {
 		})
 	}
 }
+
+func TestReplacementSaysIfAHistoryMayHaveVanishedUnseen(t *testing.T) {
+	unreadable := FakeHistories{Err: errors.New("no connection")}
+	knex := FakeHistories{State: newKnexState("1.js")}
+	for name, test := range map[string]struct {
+		before, after FakeHistories
+		isUnknown     bool
+	}{
+		"unreadable, then none":    {before: unreadable, isUnknown: true},
+		"unreadable, then one":     {before: unreadable, after: knex, isUnknown: true},
+		"one, then unreadable":     {before: knex, after: unreadable, isUnknown: true},
+		"none, so nothing to undo": {after: unreadable},
+	} {
+		t.Run(name, func(t *testing.T) {
+			histories := test.before
+			neon := rewindingProvider{NewFakeNeon(), func() { histories = test.after }}
+			at := neon.History.EarliestMoment.Add(time.Hour).UTC()
+
+			_, tools := restoreTools(NightlyBackups())
+			tools.Histories = &histories
+			tools.TaskRecords = &tasktest.MemoryStore{}
+			Configure(tools.Databases, "orders", func(d *command.Database) { d.Provider = neon })
+
+			change := ParseChange(t, tools, "rewind live "+at.Format("2006-01-02T15:04Z")+" orders")
+			planned, err := change.Plan(t.Context())
+			testkit.FailOnError(t, err)
+			view, err := change.Run(t.Context(), SampleRequest, planned.Plan, IgnoreProgress)
+			testkit.FailOnError(t, err)
+
+			text := view.Short.FormatText()
+			if strings.Contains(text, "warning: dbbot could not compare the migration histories") != test.isUnknown {
+				t.Errorf("want a warning: %t, got:\n%s", test.isUnknown, text)
+			}
+		})
+	}
+}
