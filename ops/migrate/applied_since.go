@@ -28,6 +28,22 @@ func (m MigrationSet) ListAddedMigrations(change toolhistory.Change) []Migration
 	return ops.Filter(m.Migrations, func(file Migration) bool { return isAdded[tool.RecordedVersion(file)] })
 }
 
+// ListPossiblyAdded is ListAddedMigrations for callers that must miss no file. If only the number of migrations is
+// known, it returns those that ran after the earlier time, or all applied ones if the times do not account for it.
+func (s Status) ListPossiblyAdded(change toolhistory.Change, earlier time.Time) []Migration {
+	hasOnlyCount := change.IsConfigured && change.Added.Count > len(change.Added.Names)
+	if !hasOnlyCount {
+		return MigrationSet{Tool: s.Tool, Migrations: s.Applied}.ListAddedMigrations(change)
+	}
+
+	names := s.history.ListAppliedAfter(earlier)
+	later := ops.Filter(s.Applied, func(m Migration) bool { return slices.Contains(names, m.Name) })
+	if len(later) < change.Added.Count {
+		return s.Applied
+	}
+	return later
+}
+
 // listBetweenVersions returns nothing if the folder lacks the later version, because it may then lack others too.
 func (m MigrationSet) listBetweenVersions(from, to []string) []Migration {
 	first, hadVersion := leadingNumber(strings.Join(from, " "))

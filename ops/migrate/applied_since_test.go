@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
@@ -61,5 +62,32 @@ func TestMigrationsAfterATimeComeFromBothRecords(t *testing.T) {
 	want := []string{"by_dbbot", "by_the_tool"}
 	if got := history.ListAppliedAfter(point); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestCountOfAddedEntriesMissesNoFile(t *testing.T) {
+	t.Parallel()
+	backupAt := time.Unix(1000, 0)
+	status := Status{Tool: Dbmate, Applied: []Migration{{Name: "1_late"}, {Name: "2_a"}, {Name: "3_b"}}}
+	status.history.RecordedSteps = []RecordedStep{
+		{Name: "3_b", At: backupAt.Add(-time.Minute)},
+		{Name: "1_late", At: backupAt.Add(time.Minute)},
+	}
+
+	for name, tt := range map[string]struct {
+		count        int
+		isConfigured bool
+		want         []string
+	}{
+		"dbbot ran the new one": {1, true, []string{"1_late"}},
+		"others ran one, too":   {2, true, []string{"1_late", "2_a", "3_b"}},
+		"none was added":        {0, true, nil},
+		"another tool":          {2, false, nil},
+	} {
+		change := toolhistory.Change{IsConfigured: tt.isConfigured, Added: toolhistory.Entries{Count: tt.count}}
+		got := ops.Map(status.ListPossiblyAdded(change, backupAt), func(m Migration) string { return m.Name })
+		if !slices.Equal(got, tt.want) {
+			t.Errorf("%s: got %q, want %q", name, got, tt.want)
+		}
 	}
 }

@@ -3,6 +3,7 @@ package rehearse
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
@@ -10,12 +11,13 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/history"
 	"github.com/dbbot/dbbot/ops/postgres/scratchdb"
 	"github.com/dbbot/dbbot/ops/review/lint"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 const newBackupHint = "Take a new backup: /db backup now."
 
-// listLaterSteps returns the files that have run since a backup, as far as its manifest shows them. They only decide
-// which tables get their rows in a partial copy.
+// listLaterSteps returns the files that may have run since a backup. They only decide which tables get their rows in
+// a partial copy, so in doubt they are all applied files.
 func (r *rehearsalRun) listLaterSteps(
 	ctx context.Context, origin scratchdb.RowOrigin, current migrate.Status,
 ) []lint.ParsedStep {
@@ -23,22 +25,34 @@ func (r *rehearsalRun) listLaterSteps(
 		return nil
 	}
 
-	source := history.AllTools{Tool: r.options.Tool, Table: r.real.history, ReadsNames: true}
-	present, err := source.Read(ctx, r.real.Reader)
-	if err != nil { // the tables of the pending files still get their rows
-		return nil
-	}
-
-	applied := migrate.MigrationSet{Tool: current.Tool, Migrations: current.Applied}
 	var steps []migrate.Step
-	for _, change := range origin.CompareHistories(present).Changes {
-		for _, m := range applied.ListAddedMigrations(change) {
-			if m.Up != nil {
-				steps = append(steps, migrate.Step{Migration: m})
-			}
+	for _, m := range r.listLaterMigrations(ctx, origin, current) {
+		if m.Up != nil {
+			steps = append(steps, migrate.Step{Migration: m})
 		}
 	}
 	return lint.ParseSteps(steps)
+}
+
+func (r *rehearsalRun) listLaterMigrations(
+	ctx context.Context, origin scratchdb.RowOrigin, current migrate.Status,
+) (later []migrate.Migration) {
+	source := history.AllTools{Tool: r.options.Tool, Table: r.real.history, ReadsNames: true}
+	present, err := source.Read(ctx, r.real.Reader)
+	if err != nil {
+		return current.Applied
+	}
+
+	comparison := origin.CompareHistories(present)
+	configured, _ := ops.Find(present.Tables, func(t toolhistory.Table) bool { return t.IsConfigured })
+	if slices.Contains(comparison.Unread, configured.Tool) {
+		return current.Applied
+	}
+
+	for _, change := range comparison.Changes {
+		later = append(later, current.ListPossiblyAdded(change, origin.At)...)
+	}
+	return later
 }
 
 // catchUp compares the history of the copy with the real one, and runs the migrations that the copy lacks.

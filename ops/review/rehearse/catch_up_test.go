@@ -57,6 +57,14 @@ func TestRehearsalOnABackupRunsAnOlderFileThatWasMergedLater(t *testing.T) {
 		t.Error("a partial copy would lack the table of the later file")
 	}
 
+	for name, count := range map[string]*toolhistory.Rows{"only a count": {Count: 1}, "not even a count": nil} {
+		rows.histories.Tables = []toolhistory.Table{{Name: saved.Name, Rows: count}}
+		rehearse("SELECT 1", both...)
+		if !rows.selection.IsUsed("public", "orders") {
+			t.Errorf("a manifest with %s: a partial copy would lack the table of the later file", name)
+		}
+	}
+
 	if got := rehearse("SELECT 1", both[0]); !strings.Contains(got.RefusalReason, "2_x was undone since the backup") {
 		t.Errorf("got the refusal %q, want one about the undone file", got.RefusalReason)
 	}
