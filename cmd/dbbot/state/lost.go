@@ -58,7 +58,8 @@ func CountAuditEntries(b backup.Backup) int64 {
 
 const (
 	lostTablesTitle = "dbbot's own tables were lost"
-	lostTablesHint  = "To get them back, stop dbbot, and type: dbbot state restore"
+	lostTablesHint  = "dbbot works without them. To get them back, you need their DBBOT_AUDIT_KEY. " +
+		"Stop dbbot, and type: dbbot state restore"
 )
 
 // reportLostTables tells the channel if the newest backup is older than the tables, and keeps that backup. dbbot goes on with the new
@@ -83,7 +84,8 @@ func (s *Service) reportLostTables(ctx context.Context, store *service.Service, 
 	view.Lead = answer.Textf("Earlier requests, Undo buttons and the audit log are missing. A backup from %v has them.",
 		answer.MomentSpan(last.Started))
 	view.AddParagraph(ops.NoSeverity,
-		answer.Textf("To get them back, dbbot's operator stops dbbot and types %v.", answer.LiteralSpan("dbbot state restore")),
+		answer.Textf("dbbot works without them. To get them back, its operator needs their %v, stops dbbot and types %v.",
+			answer.LiteralSpan("DBBOT_AUDIT_KEY"), answer.LiteralSpan("dbbot state restore")),
 		answer.PlainText("To avoid another loss, keep dbbot's folder on a permanent disk."))
 	return s.PostOnce(ctx, "lost tables "+string(last.ID), *view)
 }

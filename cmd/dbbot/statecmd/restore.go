@@ -214,5 +214,24 @@ func moveRestoredTables(ctx context.Context, p *terminal.Process, cfg config.Con
 		return err
 	}
 	defer from.Close()
+
+	err = statedb.CheckAuditKey(ctx, from.Pool(), key)
+	if errors.Is(err, statedb.ErrWrongAuditKey) {
+		return newOtherAuditKeyError(cfg)
+	}
+	if err != nil {
+		return err
+	}
 	return from.Relocate(ctx, to.store, func() error { return verifyCopy(ctx, p, to.store, key) })
+}
+
+// newOtherAuditKeyError is what people get after `dbbot init` on a new machine, which has created a new key.
+func newOtherAuditKeyError(cfg config.Config) error {
+	file := filepath.Join(filepath.Dir(cfg.Path), config.CredentialsDir, "DBBOT_AUDIT_KEY")
+	return terminal.NewUsageError(
+		"The audit log of this backup was not signed with the present DBBOT_AUDIT_KEY. Nothing was changed.",
+		"If you have the audit key of the lost machine, put it in "+file+", and run this again. "+
+			"It is not the key of the backups. Otherwise, start dbbot. "+
+			"It works without the old tables, and can restore your databases' backups. "+
+			"Only earlier requests, their Undo buttons and the audit log are missing.")
 }

@@ -42,7 +42,7 @@ func TestLostTablesAreReportedAndRestoredAfterDbbotHasBegunNewOnes(t *testing.T)
 	store.Close()
 
 	a.vars["DBBOT_AUDIT_KEY"] = "another key of 32 bytes or more!"
-	a.expectRun(t, 2, "No entry matches this key", "state", "restore")
+	a.expectRun(t, 2, "not signed with the present DBBOT_AUDIT_KEY", "state", "restore")
 	a.vars["DBBOT_AUDIT_KEY"] = programtest.AuditKey
 	a.expectRun(t, 0, "OK: entries 1 to 4", "audit", "verify")
 
