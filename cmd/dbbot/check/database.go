@@ -284,18 +284,23 @@ func (ic installationChecker) checkCanTakeBackups(
 			fmt.Sprintf("On the machine with the private key, run once: dbbot verify latest --how read --store '%s' --database %s --identity FILE",
 				preview.StoreLocation, d.Name))
 	}
-	checkBackupSettings(report, d.Backup)
+	checkBackupSettings(report, d.Backup, contents.Backups)
 }
 
-// checkBackupSettings reports what the configuration alone says about backups.
-func checkBackupSettings(report checkReport, b *config.Backup) {
+// checkBackupSettings reports what the configuration says about backups. stored are newest first.
+func checkBackupSettings(report checkReport, b *config.Backup, stored []backup.Backup) {
 	if b.Schedule == "" {
 		report.addWarning("no schedule: dbbot takes backups only on request", `Set backup.schedule, such as "0 3 * * *".`)
 	}
 	if b.Keep == (backup.RetentionRules{}) {
 		report.addNote("no retention rules: all backups are kept forever", "Set backup.keep, such as {daily: 7, weekly: 4}.")
 	}
+	encrypted, wasEncrypted := ops.Find(stored, func(s backup.Backup) bool { return s.Archive.IsEncrypted })
 	switch {
+	case len(b.EncryptTo) == 0 && wasEncrypted:
+		report.addWarning("not encrypted, although earlier backups are",
+			"Run `dbbot init` in a terminal, or set backup.encrypt_to to the line that `age-keygen -y` prints for "+
+				"the key of "+string(encrypted.ID)+".")
 	case len(b.EncryptTo) == 0:
 		report.addWarning("not encrypted",
 			"Create a key with `age-keygen`, and set backup.encrypt_to to its public key.")

@@ -199,7 +199,10 @@ func (s *setupRun) addBackups(ctx context.Context) error {
 	if err := s.extendDatabases(ctx, lacksBackups, func(d *databaseSetup) { d.newStore = store }); err != nil {
 		return err
 	}
-	return s.saveCloudCredentials(ctx)
+	if err := s.saveCloudCredentials(ctx); err != nil {
+		return err
+	}
+	return s.offerEncryption(ctx)
 }
 
 func (s *setupRun) addMigrations(ctx context.Context) error {

@@ -192,6 +192,7 @@ func (s *setupRun) runSteps(ctx context.Context) error {
 	steps := []func(context.Context) error{
 		s.configureDatabase,
 		s.saveCloudCredentials,
+		s.offerEncryption,
 		s.askAboutTeam,
 		s.writeTeam,
 		s.addRequestedFeatures,
