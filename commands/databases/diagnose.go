@@ -82,12 +82,22 @@ func diagnosisReport(d diagnose.Diagnosis) command.Report {
 		r.Problems = []command.Item{command.NewDownItem("dbbot cannot connect to "+name, d.Cause)}
 	}
 
+	firstFailure := slices.IndexFunc(d.Steps, func(s diagnose.Step) bool { return s.Severity == ops.Critical })
 	var passed []string
-	for _, s := range d.Steps {
+	for i, s := range d.Steps {
+		isCause := d.Cause != nil && i == firstFailure
+		if s.Severity == ops.Critical && !isCause { // another login than the one that reads
+			problem := r.AddFinding(s.Finding, command.FindingFacts{})
+			problem.Title = "The " + answer.TitleInSentence(s.Title) + " fails on " + name
+			problem.TitleIsNeeded = true
+			problem.Headline = answer.PlainText(s.Summary + ".")
+			continue
+		}
+
 		if s.Took >= minShownDuration {
 			s.Summary += " (" + ops.FormatMilliseconds(s.Took) + ")"
 		}
-		if s.Severity == ops.Critical { // the cause has the reason and the fix
+		if isCause { // the cause has the reason and the fix
 			s.Why, s.Fix, r.Fact = "", nil, "the step "+s.Title+" fails"
 			r.Sections = append(r.Sections, command.FindingFacts{}.BuildSection(s.Finding))
 			continue

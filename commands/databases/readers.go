@@ -76,7 +76,7 @@ func NewReaders(reader *postgres.Reader, meter *load.Meter, log *slog.Logger) Re
 		Explain:            explain.New(reader).Explain,
 
 		CheckSetup:      reader.CheckSetup,
-		Diagnose:        diagnoser.Diagnose,
+		Diagnose:        diagnoseWithAllLogins(diagnoser, reader),
 		DiagnoseAddress: diagnoser.DiagnoseAddressNetwork,
 	}
 }

@@ -34,6 +34,28 @@ func TestInitTakesNewPasswordAndCreatesLostRole(t *testing.T) {
 	}
 }
 
+func TestDiagnoseNamesTheCommandThatRepairsEachLogin(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	server := hosted.StartNeon(t)
+	in, _ := newInstaller(t, server.OwnerURL())
+	in.runInit(t, "\n", "name", "shop", "backups", t.TempDir())
+	in.expectRun(t, 0, "login for changes, backups and restores", "ask", "diagnose", "shop")
+
+	clustertest.Exec(t, server.SuperuserURL(), "ALTER ROLE neondb_owner PASSWORD 'new'")
+	in.expectRun(t, 1, "The login for changes, backups and restores fails on shop", "ask", "diagnose", "shop")
+	in.expectRun(t, 1, "dbbot init --name shop", "ask", "diagnose", "shop")
+
+	clustertest.Exec(t, server.SuperuserURL(), "ALTER ROLE dbbot PASSWORD 'unknown'")
+	in.expectRun(t, 1, "dbbot cannot connect to shop", "ask", "diagnose", "shop")
+	in.expectRun(t, 1, "The login for changes, backups and restores fails on shop", "ask", "diagnose", "shop")
+
+	delete(in.vars, "DIRECT_URL")
+	in.vars["DATABASE_URL"] = clustertest.URLForRole(t, server.OwnerURL(), "neondb_owner", "new")
+	expectParts(t, in.runInit(t, "y\n\n", "name", "shop"), "Stored the new password", "Set their passwords?")
+	in.expectRun(t, 0, "dbbot can connect to shop", "ask", "diagnose", "shop")
+}
+
 func TestInitTakesPasswordOfParentAfterResetOfBranch(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
