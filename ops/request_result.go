@@ -9,4 +9,14 @@ type RequestResult struct {
 	IsRetried bool `json:"is_retried,omitempty"`
 	// CanUndoRows means that dbbot has kept what it needs to undo a change of rows.
 	CanUndoRows bool `json:"can_undo_rows,omitempty"`
+	// Rows is nil unless the request has changed rows, and has counted them.
+	Rows *RowBalance `json:"rows,omitempty"`
+}
+
+// RowBalance says by how many rows a request has made tables smaller.
+type RowBalance struct {
+	// Deleted is negative for rows that have returned. Its keys are tables with their schemas, without quotes.
+	Deleted map[string]int64 `json:"deleted,omitempty"`
+	// MaybeDeleted counts further rows that have changed in an unknown way, as by triggers.
+	MaybeDeleted int64 `json:"maybe_deleted,omitempty"`
 }

@@ -2,6 +2,7 @@ package rows
 
 import (
 	"encoding/json"
+	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
@@ -25,6 +26,9 @@ func (r rowChangePlan) outcomeView(request approval.Request, result *tablerows.C
 	}
 
 	kept, statements := keptRowsSection(request), step.Script.Statements
+	if result != nil {
+		view.Result.Rows = r.countRowBalance(statements, *result)
+	}
 	if len(statements) > 1 {
 		count := ops.FormatCount(len(statements), "statement")
 		view.Title, view.Short.Title = count+" done", "Ran "+count
@@ -60,6 +64,25 @@ func (r rowChangePlan) outcomeView(request approval.Request, result *tablerows.C
 		offerUndo(&view, request, kept.Buttons[0])
 	}
 	return view
+}
+
+func (r rowChangePlan) countRowBalance(statements []script.Statement, result tablerows.ChangeResult) *ops.RowBalance {
+	balance := &ops.RowBalance{Deleted: map[string]int64{}}
+	for i, own := range result.Tables {
+		if r.SQL != "" && statements[i].Node.GetDeleteStmt() != nil {
+			balance.Deleted[strings.ReplaceAll(own.Table, `"`, "")] += own.Rows
+		}
+	}
+	for _, returned := range result.Inserted {
+		balance.Deleted[returned.Table] -= returned.Rows
+	}
+
+	relatedRows := result.Rows - tablerows.SumChangedRows(result.Tables)
+	balance.MaybeDeleted = relatedRows + result.RemovedRows
+	for _, change := range result.TriggerChanges {
+		balance.MaybeDeleted += change.Rows
+	}
+	return balance
 }
 
 func describeChangedRows(view *answer.View, statements []script.Statement, result tablerows.ChangeResult) {

@@ -13,7 +13,9 @@ import (
 func TestResultIsStoredWithItsVersionAndOtherVersionsAreIgnored(t *testing.T) {
 	t.Parallel()
 	s := openStore(t, newStateDatabase(t))
-	result := ops.RequestResult{FinishedSteps: 2, IsRetried: true, CanUndoRows: true}
+	older := ops.RequestResult{FinishedSteps: 2, IsRetried: true, CanUndoRows: true}
+	result := older
+	result.Rows = &ops.RowBalance{Deleted: map[string]int64{"public.Order": 200}, MaybeDeleted: 3}
 	finish := func(r approval.Request, now time.Time) (approval.Transition, error) {
 		return r.Finish(r.Fence, approval.Failed, "It failed.", approval.Outcome{Result: result}, now)
 	}
@@ -25,7 +27,7 @@ func TestResultIsStoredWithItsVersionAndOtherVersionsAreIgnored(t *testing.T) {
 	}
 
 	for stored, want := range map[string]*ops.RequestResult{
-		`{"version": 1, "finished_steps": 2, "is_retried": true, "can_undo_rows": true}`: &result,
+		`{"version": 1, "finished_steps": 2, "is_retried": true, "can_undo_rows": true}`: &older,
 
 		`{"version": 1, "later_field": 1}`:      {},
 		`{"version": 2, "finished_steps": 2}`:   nil,
