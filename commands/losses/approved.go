@@ -8,6 +8,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations"
+	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/commands/rows"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -21,20 +22,34 @@ var startedStates = []approval.State{
 	approval.Running, approval.Succeeded, approval.Failed, approval.Cancelled, approval.Interrupted,
 }
 
-// readApproved says what the requests that have run since a time can have removed.
-func (t Tools) readApproved(ctx context.Context, database string, since time.Time) (all loss.Approved, _ error) {
-	recent, err := t.Requests.ListRequests(ctx, approval.Filter{Databases: []string{database}, States: startedStates})
+// maxListedRequests is the most that the store returns. Rows that older requests have deleted raise an alarm.
+const maxListedRequests = 200
+
+// readApproved says what the requests that have run since a time have deleted, and what those that did not count their
+// rows can have removed.
+func (t Tools) readApproved(
+	ctx context.Context, database string, since time.Time,
+) (all loss.Approved, deleted []ops.RowBalance, _ error) {
+	filter := approval.Filter{Databases: []string{database}, States: startedStates, Limit: maxListedRequests}
+	recent, err := t.Requests.ListRequests(ctx, filter)
 	if err != nil {
-		return all, err
+		return all, nil, err
 	}
 
 	for _, r := range recent {
-		if r.State == approval.Running || r.EndedAt.After(since) {
-			all = all.Add(t.judgeRequest(ctx, r))
+		if r.State != approval.Running && !r.EndedAt.After(since) {
+			continue
 		}
+
+		approved := t.judgeRequest(ctx, r)
+		if balance := requests.ReadResult(r).Rows; approved.Rows && balance != nil {
+			approved.Rows = false
+			deleted = append(deleted, *balance)
+		}
+		all = all.Add(approved)
 	}
 
-	return all, nil
+	return all, deleted, nil
 }
 
 func (t Tools) judgeRequest(ctx context.Context, r approval.Request) loss.Approved {

@@ -107,7 +107,7 @@ func (t Tools) compareContents(
 		}
 	}
 
-	now.Approved, err = t.readApproved(ctx, database, since)
+	now.Approved, now.Deleted, err = t.readApproved(ctx, database, since)
 	if err != nil {
 		return earlier, err
 	}
@@ -142,7 +142,7 @@ func (t Tools) compareRoles(
 	for _, role := range checks.CompareRoles(earlier, logins.Value, at) {
 		old, _ := ops.Find(earlier, func(old checks.KnownRole) bool { return old.Name == role.Name })
 		if role.HasLoss() && !old.HasLoss() {
-			approved, err := t.readApproved(ctx, database, role.GoodAt)
+			approved, _, err := t.readApproved(ctx, database, role.GoodAt)
 			if err != nil {
 				return earlier, err
 			}

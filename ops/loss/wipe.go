@@ -8,6 +8,7 @@ package loss
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
@@ -59,6 +60,9 @@ type Reading struct {
 	Estimates []Estimate
 	Counts    RowsByOID // see Contents.PlanCounts
 	Approved  Approved  // since Contents.FindSuspicion
+
+	// Deleted has the results of those approved changes that have counted their rows. Approved.Rows omits them.
+	Deleted []ops.RowBalance
 }
 
 // Approved says what the approved changes of a period can have removed.
@@ -83,7 +87,8 @@ func (c Contents) FindSuspicion(now Reading) (since time.Time, isSuspected bool)
 
 // PlanCounts returns the tables that must be read to confirm a loss, each with its limit. Usually there are none.
 func (c Contents) PlanCounts(now Reading) RowsByOID {
-	suspects := ops.Filter(c.listWatchedTables(), now.seemsEmptied)
+	isUnexplained := func(table Table) bool { return now.seemsEmptied(table) && !c.wasDeletedByRequests(now, table) }
+	suspects := ops.Filter(c.listWatchedTables(), isUnexplained)
 	mayBeWiped := c.areEnoughForWipe(suspects) || c.missesHistory(now)
 	if !mayBeWiped || now.Approved.Rows {
 		return nil
@@ -141,9 +146,30 @@ func (c Contents) forgetExplained(now Reading) Contents {
 	}
 
 	c.Tables = slices.DeleteFunc(slices.Clone(c.Tables), func(table Table) bool {
-		return wasDropped(table) || (now.Approved.Rows && now.seemsEmptied(table))
+		isApproved := now.Approved.Rows || c.wasDeletedByRequests(now, table)
+		return wasDropped(table) || (isApproved && now.seemsEmptied(table))
 	})
 	return c
+}
+
+// wasDeletedByRequests needs only half of a table's rows, because their number is an estimate. Rows of tables that are
+// not watched count too, because such a table may be a partition of this one.
+func (c Contents) wasDeletedByRequests(now Reading, table Table) bool {
+	if _, exists := now.findEstimate(table); !exists {
+		return false
+	}
+
+	var deleted int64
+	for _, balance := range now.Deleted {
+		deleted += balance.MaybeDeleted
+		for name, rows := range balance.Deleted {
+			hasName := func(t Table) bool { return strings.ReplaceAll(t.Name, `"`, "") == name }
+			if hasName(table) || !slices.ContainsFunc(c.Tables, hasName) {
+				deleted += rows
+			}
+		}
+	}
+	return 2*deleted >= table.Rows
 }
 
 func (c Contents) findWipe(now Reading) *Wipe {

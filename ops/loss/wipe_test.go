@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 )
 
@@ -126,5 +127,33 @@ func TestLostStatisticsAreCountedOnce(t *testing.T) {
 	}
 	if limits := compareEachMinute(full, reset).PlanCounts(reset); len(limits) > 0 {
 		t.Errorf("limits of the next check = %v, want none", limits)
+	}
+}
+
+func TestApprovedDeletionExplainsOnlyItsOwnRows(t *testing.T) {
+	type rows = map[string]int64
+	all := ops.RowBalance{Deleted: rows{"table1": 4000, "table2": 2000, "table3": 2000}}
+	half := ops.RowBalance{Deleted: rows{"table1": 2000, "table2": 900, "table3": 900}}
+	undo := ops.RowBalance{Deleted: rows{"table1": -4000, "table2": -2000, "table3": -2000}}
+
+	for name, test := range map[string]struct {
+		deleted    []ops.RowBalance
+		lostTables int
+	}{
+		"all rows":       {[]ops.RowBalance{all}, 0},
+		"two batches":    {[]ops.RowBalance{half, half}, 0},
+		"by triggers":    {[]ops.RowBalance{{MaybeDeleted: 8000}}, 0},
+		"of a partition": {[]ops.RowBalance{{Deleted: rows{"part": 8000}}}, 0},
+		"one table":      {[]ops.RowBalance{{Deleted: rows{"table1": 4000}}}, 2},
+		"one row":        {[]ops.RowBalance{{Deleted: rows{"table1": 1}}}, 3},
+		"undone":         {[]ops.RowBalance{all, undo}, 3},
+	} {
+		empty := newReading(0, 0, 0)
+		empty.Deleted = test.deleted
+
+		contents := compareEachMinute(newReading(4000, 2000, 2000), empty)
+		if lost := contents.listLostTables(); len(lost) != test.lostTables {
+			t.Errorf("%s: lost tables = %+v, want %d", name, lost, test.lostTables)
+		}
 	}
 }
