@@ -70,6 +70,7 @@ func BackupDatabase(d config.Database) service.Database {
 		Recipients:   b.EncryptTo,
 		Identity:     b.Identity,
 		DumpSessions: b.Parallel,
+		WithoutRows:  b.WithoutRows,
 		VerifyPolicy: cmp.Or(b.Verify, "each"),
 		Retention:    b.Keep,
 		TimeZone:     b.TimeZone(),
@@ -135,6 +136,7 @@ func BackupRules(d config.Database) *command.BackupRules {
 	return &command.BackupRules{
 		StoreLocation: s.StoreURL, Schedule: d.Backup.Schedule, TimeZone: s.TimeZone, Retention: s.Retention, Recipients: s.Recipients,
 		HasKey: s.Identity != "", VerifyPolicy: s.VerifyPolicy, DumpSessions: s.DumpSessions, MaxAge: d.Backup.MaxAgeOfNewest(),
+		WithoutRows: s.WithoutRows,
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
@@ -15,7 +16,12 @@ import (
 
 func (s *Service) dumpOptions(ctx context.Context, database string, origin Origin) (dump.Options, error) {
 	d, o, err := s.openStore(ctx, database)
+	if origin.By == backup.ByMigration { // it must be able to undo any migration
+		d.WithoutRows = nil
+	}
 	return dump.Options{
+		WithoutRows: d.WithoutRows,
+
 		URL: d.BackupURL, OwnerURLs: []ops.Secret{d.OwnerURL, d.RestoreURL}, Database: d.Name, Environment: d.Environment,
 		Store: o.store, Catalogue: o.Catalogue, Recipients: d.Recipients, ParallelSessions: d.DumpSessions,
 		History: d.History,
@@ -156,6 +162,9 @@ func (s *Service) VerifyAndRecord(
 	}
 	v.Notes = append(leased.notes, v.Notes...)
 	v.ProvenKeys, _ = s.listProvenPublicKeys(ctx, database) // if this fails, dbbot check asks for the missing keys again
+	if omitted := leased.Backup.WithoutRows; len(omitted) > 0 {
+		v.Notes = append(v.Notes, strings.TrimSpace(omitted.Describe()+" "+omitted.DescribeViews()))
+	}
 	contents := leased.Backup.Contents
 	if uncounted := contents.DescribeUncountedTables(); uncounted != "" {
 		v.Notes = append(v.Notes, uncounted+" dbbot did not compare them.")
