@@ -36,6 +36,16 @@ type drill struct {
 
 func startDrill(t *testing.T, startServer func(testing.TB) hosted.Server) *drill {
 	t.Helper()
+	d := newDrill(t, startServer)
+	d.createConfiguration()
+	d.startDbbot()
+	d.StopClock()
+	d.waitForStateBackup()
+	return d
+}
+
+func newDrill(t *testing.T, startServer func(testing.TB) hosted.Server) *drill {
+	t.Helper()
 	w, _ := worldtest.NewEmptyWorld(t, programtest.TakeDatabases(t))
 	d := &drill{
 		Conversation: worldtest.NewConversation(t, w),
@@ -45,16 +55,12 @@ func startDrill(t *testing.T, startServer func(testing.TB) hosted.Server) *drill
 	for _, name := range []string{"SLACK_API_URL", "SLACK_BOT_TOKEN", "SLACK_APP_TOKEN"} {
 		d.slackVars[name], _ = w.LookupEnv(name)
 	}
-
-	d.createConfiguration()
-	d.startDbbot()
-	d.StopClock()
-	d.waitForStateBackup()
 	return d
 }
 
 // createConfiguration sets no DBBOT_STATE_URL, so dbbot starts its private server, and backs it up into the same store.
-func (d *drill) createConfiguration() {
+// It returns what init has printed.
+func (d *drill) createConfiguration(laterReplies ...programtest.Reply) (screen string) {
 	d.T.Helper()
 	dir, err := os.MkdirTemp("", "dbbot-") // the path of TempDir is too long for that server's socket
 	testkit.FailOnError(d.T, err)
@@ -62,9 +68,11 @@ func (d *drill) createConfiguration() {
 	testkit.FailOnError(d.T, os.Chmod(dir, 0o755)) // under root, the server runs as another user
 
 	vars := configtest.WithVariables(d.slackVars, "DIRECT_URL", worldtest.AdministratorURL(d.app.server))
-	d.T.Log(programtest.RunAtTerminal(d.T, vars, []programtest.Reply{{Question: "Set this up?"}},
+	replies := append([]programtest.Reply{{Question: "Set this up?"}}, laterReplies...)
+	screen = programtest.RunAtTerminal(d.T, vars, replies,
 		"init", dir, "--name", "orders", "--environment", "production", "--migrations", d.app.folder.Dir,
-		"--backups", d.store, "--lead", "lee, mia", "--channel", "orders"))
+		"--backups", d.store, "--lead", "lee, mia", "--channel", "orders")
+	d.T.Log(screen)
 
 	d.World.File = filepath.Join(dir, "dbbot.yml")
 	d.World.State = privateserver.PersistentURL(filepath.Join(dir, "postgres")).Reveal()
@@ -72,6 +80,7 @@ func (d *drill) createConfiguration() {
 	testkit.FailOnError(d.T, err)
 	// Another program of this machine may use the default port.
 	programtest.WriteFile(d.T, d.World.File, string(written)+"http: {listen: \"127.0.0.1:0\"}\n")
+	return screen
 }
 
 func (d *drill) startDbbot() {

@@ -22,6 +22,7 @@ type commandLine struct {
 	Init    initcmd.Command          `cmd:""`
 	Check   check.Command            `cmd:""`
 	Audit   statecmd.AuditCommand    `cmd:""`
+	State   statecmd.StateCommand    `cmd:""`
 	Backup  backupcmd.BackupCommand  `cmd:""`
 	Restore backupcmd.RestoreCommand `cmd:""`
 
