@@ -24,12 +24,14 @@ const (
 // database in any order. DescribeAnomalies ignores those that are newer than b or not verified.
 func DescribeAnomalies(b Backup, before []Backup) (sentences []string) {
 	c := b.compareWithPredecessors(before)
-	if usual := c.listComparableSizes(); len(usual) >= minComparedBackups {
+	if usual := c.omitBeforeApprovedDeletion(c.listComparableSizes()); len(usual) >= minComparedBackups {
 		sentences = append(sentences, describeSizeAnomaly(b, usual)...)
 		sentences = append(sentences, describeDurationAnomaly(b, usual)...)
 	}
 
-	lost := c.listLostTables()
+	lost := ops.Filter(c.listLostTables(), func(table LostTable) bool {
+		return !slices.ContainsFunc(c.before, func(earlier Backup) bool { return earlier.explainsByApproval(table) })
+	})
 	if dropped := ops.Filter(lost, func(t LostTable) bool { return t.IsDropped }); len(dropped) > 0 {
 		sentences = append(sentences, "Missing tables: "+describeLostTables(dropped)+".")
 	}
@@ -37,6 +39,12 @@ func DescribeAnomalies(b Backup, before []Backup) (sentences []string) {
 		sentences = append(sentences, "Far fewer rows than usual: "+describeLostTables(shrunk)+".")
 	}
 	return sentences
+}
+
+// omitBeforeApprovedDeletion omits the backups whose sizes are no longer usual.
+func (c comparison) omitBeforeApprovedDeletion(backups []Backup) []Backup {
+	last, _ := ops.Find(c.before, Backup.PrecedesApprovedDeletion)
+	return ops.Filter(backups, func(b Backup) bool { return b.Started.After(last.Started) })
 }
 
 func describeSizeAnomaly(b Backup, before []Backup) []string {

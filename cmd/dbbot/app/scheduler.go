@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/weekly"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres"
@@ -24,7 +25,7 @@ import (
 func (a *App) newScheduler(cfg config.Config, tools commands.Tools) *clock.Scheduler {
 	o := clock.Options{
 		Bot:       a.Bot,
-		Backups:   backupSettings(cfg, a.Backups.TryReadBackupStore),
+		Backups:   backupSettings(cfg, a.Backups.TryReadBackupStore, a.Backups.Keep),
 		Apps:      tools.Apps,
 		Incidents: tools.Incidents, Migrations: tools.Migrations, Releases: tools.Releases, Copies: tools.Restores,
 		UndoTables: services.NewMigrations(cfg, nil, nil, nil).ForStatements(),
@@ -109,6 +110,7 @@ func (a *App) reportUnreachableDatabases(ctx context.Context) {
 // backupSettings returns the backup schedules of all databases that have a store.
 func backupSettings(
 	c config.Config, readStore func(context.Context, string) (service.StoreContents, error),
+	keep func(context.Context, string, backup.ID, backup.KeepReason) error,
 ) (all []clock.BackupSettings) {
 	for _, d := range c.Databases {
 		if d.Backup == nil {
@@ -121,6 +123,9 @@ func backupSettings(
 			OnlyFailures:   d.Backup.Notify == "failures",
 			Rules:          *services.BackupRules(d),
 			ReadStore:      func(ctx context.Context) (service.StoreContents, error) { return readStore(ctx, d.Name) },
+			KeepBackup: func(ctx context.Context, id backup.ID, reason backup.KeepReason) error {
+				return keep(ctx, d.Name, id, reason)
+			},
 		})
 	}
 	return all

@@ -1,0 +1,40 @@
+package clock
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/dbbot/dbbot/commands/losses"
+	"github.com/dbbot/dbbot/ops/backup"
+)
+
+// endApprovedLosses comes before the alarm about lost rows. A backup records every loss, because it may be taken
+// without the requests at hand. If they cannot be read, the losses stay open.
+func (bc *backupCheck) endApprovedLosses(ctx context.Context) error {
+	now := bc.clock.Now()
+	recent := backup.ListRecentLosses(bc.contents.Backups, now)
+	if len(recent) == 0 {
+		return nil
+	}
+
+	deletions, err := losses.ReadDeletions(ctx, bc.stateDB, bc.Target.Database, recent[len(recent)-1].Started)
+	if err != nil {
+		return err
+	}
+
+	stored := slices.Clone(bc.contents.Backups)
+	for _, kept := range recent {
+		reason, isChanged := kept.ApplyDeletions(stored, deletions, now)
+		if !isChanged {
+			continue
+		}
+
+		position := slices.IndexFunc(stored, func(b backup.Backup) bool { return b.ID == kept.ID })
+		stored[position].KeepReason = &reason
+		err = errors.Join(err, bc.KeepBackup(ctx, kept.ID, reason))
+	}
+
+	bc.contents.Backups = stored
+	return err
+}
