@@ -75,14 +75,17 @@ func (t Tools) findWatchedMigration(ctx context.Context, database string, goodAt
 	return record.FindLastChange(goodAt.Add(-time.Minute), goodAt.Add(time.Minute))
 }
 
-func describeLostRows(tables []loss.Table) string {
-	var rows int64
-	var names []string
+// sumTables returns the rows of all tables, and their names as people know them.
+func sumTables(tables []loss.Table) (rows int64, names []string) {
 	for _, table := range tables {
 		rows += table.Rows
-		names = append(names, ops.PrintableName(strings.TrimPrefix(table.Name, "public.")))
+		names = append(names, strings.TrimPrefix(table.Name, "public."))
 	}
+	return rows, names
+}
 
+func describeLostRows(tables []loss.Table) string {
+	rows, names := sumTables(tables)
 	named := ops.JoinNames(names[:min(len(names), maxNamedTables)], len(names))
 	return fmt.Sprintf("About %s are gone from %s", answer.FormatGroupedCount(rows, "row"), named)
 }

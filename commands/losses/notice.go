@@ -1,8 +1,6 @@
 package losses
 
 import (
-	"strings"
-
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
@@ -11,13 +9,7 @@ import (
 
 // BuildDroppedNotice says that a watched migration has dropped large tables. It may be intended, so it is no alarm.
 func BuildDroppedNotice(target ops.Target, dropped loss.DroppedTables) answer.View {
-	var rows int64
-	var names []string
-	for _, table := range dropped.Tables {
-		rows += table.Rows
-		names = append(names, strings.TrimPrefix(table.Name, "public."))
-	}
-
+	rows, names := sumTables(dropped.Tables)
 	count := ops.FormatCount(len(names), "table")
 	title := "A migration by " + dropped.Tool + " dropped " + count + " of " + answer.ShortName(target.Database)
 	view := answer.NewShort(ops.NoSeverity, title)
