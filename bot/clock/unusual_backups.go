@@ -34,10 +34,9 @@ func (bc *backupCheck) observeUnusualBackups(ctx context.Context) {
 
 // describeWatchedMigrationAfter returns a sentence about a migration between a backup and the next one, or "".
 // An active team migrates between most backups. So only a reset may explain rows that a remaining table has lost.
-func (bc *backupCheck) describeWatchedMigrationAfter(ctx context.Context, kept backup.Backup) string {
+func (bc *backupCheck) describeWatchedMigrationAfter(record watched.Record, kept backup.Backup) string {
 	later := ops.Filter(bc.contents.Backups, func(b backup.Backup) bool { return b.Started.After(kept.Started) })
-	record, err := watched.ReadRecord(ctx, bc.stateDB, bc.Target.Database)
-	if err != nil || len(later) == 0 { // the loss is worth reporting without it
+	if len(later) == 0 {
 		return ""
 	}
 
@@ -52,10 +51,12 @@ func (bc *backupCheck) describeWatchedMigrationAfter(ctx context.Context, kept b
 
 // describeLosses takes the backups that are kept for a loss, newest first.
 func (bc *backupCheck) describeLosses(ctx context.Context, p problem.Problem, kept []backup.Backup) problem.Problem {
+	record, _ := watched.ReadRecord(ctx, bc.stateDB, bc.Target.Database) // the loss is worth reporting without it
+
 	var sentences []string
 	for _, b := range kept {
 		keeping := "dbbot keeps the backup from " + ops.Time(b.Started).Verbatim() + ", which has that data."
-		sentences = append(sentences, describeLostTables(b), keeping, bc.describeWatchedMigrationAfter(ctx, b))
+		sentences = append(sentences, describeLostTables(b), keeping, bc.describeWatchedMigrationAfter(record, b))
 
 		for _, table := range b.ListOpenLosses() {
 			p.LostTables = append(p.LostTables, table.Name)

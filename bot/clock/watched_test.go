@@ -109,7 +109,7 @@ func TestWatchedMigrationExplainsOnlyWhatFollowsIt(t *testing.T) {
 		check.contents.Backups[1].KeepReason = &backup.KeepReason{LostTables: []backup.LostTable{{IsDropped: true}}}
 
 		for place, text := range map[string]string{
-			"loss":              check.describeWatchedMigrationAfter(t.Context(), check.contents.Backups[1]),
+			"loss":              check.describeWatchedMigrationAfter(record, check.contents.Backups[1]),
 			"error":             app.FindCauses([]releases.CustomerError{{FirstAt: at}})[0].DescribeCause().String(),
 			"failing statement": incidents.NewChangeFinder(noRequests{}, n.fakeStateDB)(t.Context(), "orders", at),
 		} {
