@@ -3,12 +3,9 @@ package migrations
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
-
-	"golang.org/x/sync/singleflight"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
@@ -93,18 +90,15 @@ func ReadMigrationFiles(ctx context.Context, folder migrate.Folder) FolderReadin
 		ctx, cancel = context.WithTimeout(ctx, folderTimeout)
 		defer cancel()
 	} else if deadline, hasDeadline := ctx.Deadline(); hasDeadline { // a repository that hangs must leave time for the rest
-		folder.MaxFetchWait = max(statusFetchWait, time.Until(deadline).Round(time.Second)/2)
+		folder.MaxFetchWait = max(command.StatusFetchWait, time.Until(deadline).Round(time.Second)/2)
 	}
 	return ReadFolder(ctx, folder, folder.Load)
 }
 
-// statusFetchWait is how long a status waits for the newest commit. The fetch then goes on for the next status.
-const statusFetchWait = 1500 * time.Millisecond
-
 // ReadFolderForStatus prefers the last known folder to a slow fetch.
-func ReadFolderForStatus(ctx context.Context, folder migrate.Folder) FolderReading {
-	folder.MaxFetchWait = statusFetchWait
-	return ReadFolder(ctx, folder, folder.Load)
+func ReadFolderForStatus(ctx context.Context, folder migrate.Folder) (reading FolderReading) {
+	reading.Set, reading.Err = command.LoadFolderForStatus(ctx, folder)
+	return reading
 }
 
 // describeCommit names the commit of a folder, as a sentence that follows another one. It returns nil if the folder is on dbbot's
@@ -144,35 +138,15 @@ type MigrationState struct {
 }
 
 type FolderReading struct {
-	Set   migrate.MigrationSet
-	Err   error
-	Seen  SeenFilesReading // only for CompareMigrationsWithFolder, whose caller sets it
-	panic any              // a panic while reading, with its stack; readFolder repeats it in the caller's goroutine
+	Set  migrate.MigrationSet
+	Err  error
+	Seen SeenFilesReading // only for CompareMigrationsWithFolder, whose caller sets it
 }
 
-// folderReads lets concurrent readers of a folder share one reading. If the disk hangs, only one thread waits for it instead of one
-// for each question.
-var folderReads singleflight.Group
-
 // ReadFolder returns when ctx ends, even if the disk hangs.
-func ReadFolder(ctx context.Context, folder migrate.Folder, read func() (migrate.MigrationSet, error)) FolderReading {
-	key := fmt.Sprintf("%s %s %s %p %s %t %s",
-		folder.Tool, folder.Dir, folder.Revision, folder.Repository, folder.MaxFetchWait, folder.IsAfterMerge, folder.BaseBranch)
-	done := folderReads.DoChan(key, func() (any, error) {
-		var f FolderReading
-		f.panic = ops.CapturePanic(func() { f.Set, f.Err = read() })
-		return f, nil
-	})
-	select {
-	case result := <-done:
-		f, _ := result.Val.(FolderReading)
-		if f.panic != nil {
-			panic(f.panic)
-		}
-		return f
-	case <-ctx.Done():
-		return FolderReading{Err: &ops.Error{Message: "The migrations folder could not be read in time.", Cause: ctx.Err()}}
-	}
+func ReadFolder(ctx context.Context, folder migrate.Folder, read command.FolderLoader) (reading FolderReading) {
+	reading.Set, reading.Err = command.LoadFolder(ctx, folder, read)
+	return reading
 }
 
 func CompareMigrationsWithFolder(s postgres.Status, f FolderReading) MigrationState {

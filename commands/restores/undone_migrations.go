@@ -10,14 +10,10 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore"
-	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/watched"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 	"github.com/dbbot/dbbot/ops/toolhistory"
 )
-
-// folderFetchWait is short, because the files only give the entries of a history better names.
-const folderFetchWait = 1500 * time.Millisecond
 
 // undoneMigrations says what replacing a database does to its migrations.
 type undoneMigrations struct {
@@ -172,20 +168,9 @@ func (t Tools) nameFiles(ctx context.Context, database string, undone undoneMigr
 		return undone
 	}
 
-	folder := t.Databases[database].Migrations
-	folder.MaxFetchWait = folderFetchWait
 	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
 	defer cancel()
-	read := make(chan migrate.MigrationSet, 1)
-	go func() {
-		set, _ := folder.Load() // without files, the entries keep their names
-		read <- set
-	}()
-
-	select {
-	case set := <-read:
-		undone.Changes = ops.Map(undone.Changes, set.NameAddedMigrations)
-	case <-ctx.Done():
-	}
+	set, _ := command.LoadFolderForStatus(ctx, t.Databases[database].Migrations) // without files, the names stay
+	undone.Changes = ops.Map(undone.Changes, set.NameAddedMigrations)
 	return undone
 }
