@@ -76,17 +76,20 @@ func nameWatchedTools(target ops.Target, history toolhistory.State) string {
 	return name + " has histories of " + strings.Join(tools, " and ")
 }
 
-// adviseFolderSetting returns "" unless dbbot can run one of the tools. A name may have alternatives.
+// FindRunnableTool takes the names of histories' tools, each of which may have alternatives.
+func FindRunnableTool(tools []string) (name string, isFound bool) {
+	names := strings.Split(strings.Join(tools, " or "), " or ")
+	return ops.Find(names, func(name string) bool { return migrate.Tool(strings.ToLower(name)).IsSupported() })
+}
+
+// adviseFolderSetting returns "" unless dbbot can run one of the tools.
 func adviseFolderSetting(history toolhistory.State) string {
-	for _, names := range history.ListTools() {
-		for name := range strings.SplitSeq(names, " or ") {
-			if tool := migrate.Tool(strings.ToLower(name)); tool.IsSupported() {
-				return fmt.Sprintf("To let dbbot run those of %s, set migrations: {tool: %s, dir: …} in dbbot.yml.",
-					name, tool)
-			}
-		}
+	name, isFound := FindRunnableTool(history.ListTools())
+	if !isFound {
+		return ""
 	}
-	return ""
+	return fmt.Sprintf("To let dbbot run those of %s, set migrations: {tool: %s, dir: …} in dbbot.yml.",
+		name, strings.ToLower(name))
 }
 
 // buildWatchedStatusView is never green, because dbbot does not know what is pending.

@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/history"
@@ -177,8 +177,7 @@ func newMissingFilesError(tables []toolhistory.Table, folders []migrate.Folder) 
 	}
 
 	message += " dbbot has found no migrations here that it can run."
-	canRun := func(tool string) bool { return migrate.Tool(strings.ToLower(tool)).IsSupported() }
-	if slices.ContainsFunc(tools, canRun) {
+	if _, canRun := migrations.FindRunnableTool(tools); canRun {
 		return terminal.NewUsageError(message, "Run the command in your application's folder.")
 	}
 	return &ops.Error{

@@ -1,13 +1,16 @@
 package app
 
 import (
+	"errors"
 	"maps"
 	"strings"
 	"testing"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 const (
@@ -112,4 +115,13 @@ func TestTrialSaysThatItCouldNotAskTheDatabase(t *testing.T) {
 	address := "DATABASE_URL=postgres://app:geheim@" + clustertest.UnusedAddress(t) + "/shop"
 	enterProject(t, ".", map[string]string{".env": address})
 	expectAnswer(t, "migrate plan", 2, "could not ask the database", "This project has no migrations")
+}
+
+func TestTrialPointsToTheApplicationsFolderIfDbbotMayRunItsTool(t *testing.T) {
+	for tool, want := range map[string]bool{"Prisma": true, "dbmate or Rails": true, "Rails": false} {
+		err := newMissingFilesError([]toolhistory.Table{{Tool: tool, Name: "public.history"}}, nil)
+		if isOtherTool := errors.As(err, &migrate.OtherToolError{}); isOtherTool == want {
+			t.Errorf("%s: got %v, want the advice to change the folder: %t", tool, err, want)
+		}
+	}
 }
