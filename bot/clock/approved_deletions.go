@@ -3,7 +3,6 @@ package clock
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/dbbot/dbbot/commands/losses"
 	"github.com/dbbot/dbbot/ops/backup"
@@ -23,18 +22,10 @@ func (bc *backupCheck) endApprovedLosses(ctx context.Context) error {
 		return err
 	}
 
-	stored := slices.Clone(bc.contents.Backups)
-	for _, kept := range recent {
-		reason, isChanged := kept.ApplyDeletions(stored, deletions, now)
-		if !isChanged {
-			continue
-		}
-
-		position := slices.IndexFunc(stored, func(b backup.Backup) bool { return b.ID == kept.ID })
-		stored[position].KeepReason = &reason
-		err = errors.Join(err, bc.KeepBackup(ctx, kept.ID, reason))
+	reasons := backup.ApplyDeletions(bc.contents.Backups, deletions, now)
+	bc.contents.Backups = backup.ReplaceKeepReasons(bc.contents.Backups, reasons)
+	for id, reason := range reasons {
+		err = errors.Join(err, bc.KeepBackup(ctx, id, reason))
 	}
-
-	bc.contents.Backups = stored
 	return err
 }

@@ -175,9 +175,34 @@ func ListRecentLosses(backups []Backup, now time.Time) (recent []Backup) {
 	return recent
 }
 
-// ApplyDeletions ends the losses that approved requests explain, and notes if such rows have returned since. The backup
-// stays as long as after any other loss. backups are newest first, and deletions oldest first.
-func (b Backup) ApplyDeletions(backups []Backup, deletions []Deletion, now time.Time) (_ KeepReason, isChanged bool) {
+// ApplyDeletions ends the losses that approved requests explain, and notes if such rows have returned since. It returns
+// the reasons that change. backups are newest first, and deletions oldest first.
+func ApplyDeletions(backups []Backup, deletions []Deletion, now time.Time) map[ID]KeepReason {
+	reasons := map[ID]KeepReason{}
+	for range 2 { // only the second round finds that returned rows are missing again
+		for _, kept := range ListRecentLosses(backups, now) {
+			_, wasChanged := reasons[kept.ID]
+			if reason, isChanged := kept.applyDeletions(backups, deletions, now); isChanged || wasChanged {
+				reasons[kept.ID] = reason
+			}
+		}
+		backups = ReplaceKeepReasons(backups, reasons)
+	}
+	return reasons
+}
+
+// ReplaceKeepReasons returns a copy of the list.
+func ReplaceKeepReasons(backups []Backup, reasons map[ID]KeepReason) []Backup {
+	return ops.Map(backups, func(b Backup) Backup {
+		if reason, isNew := reasons[b.ID]; isNew {
+			b.KeepReason = &reason
+		}
+		return b
+	})
+}
+
+// applyDeletions keeps the backup as long as after any other loss.
+func (b Backup) applyDeletions(backups []Backup, deletions []Deletion, now time.Time) (_ KeepReason, isChanged bool) {
 	reason := *b.KeepReason
 	reason.LostTables = ops.Map(reason.LostTables, func(table LostTable) LostTable {
 		newer, _ := ops.Find(backups, func(newer Backup) bool { return !newer.Started.After(table.FoundAt) })

@@ -20,13 +20,13 @@ func deleteAfter(b Backup, rows ...int64) (deletions []Deletion) {
 	return deletions
 }
 
-// checkLosses updates the backups as the minute after the newest one does, and describes the open losses.
+// checkLosses updates the backups as the newest one and the next check do, and describes the open losses.
 func checkLosses(all []Backup, deletions []Deletion) string {
 	now := all[0].Started.Add(time.Minute)
 	for _, kept := range ListRecentLosses(all, now) {
-		reason, _ := kept.ApplyDeletions(all, deletions, now)
-		all[slices.IndexFunc(all, func(b Backup) bool { return b.ID == kept.ID })].KeepReason = &reason
+		copy(all, ReplaceKeepReasons(all, map[ID]KeepReason{kept.ID: *kept.KeepReason}))
 	}
+	copy(all, ReplaceKeepReasons(all, ApplyDeletions(all, deletions, now)))
 
 	var open []LostTable
 	for _, b := range all {
@@ -91,7 +91,7 @@ func TestNightAfterAnApprovedDeletion(t *testing.T) {
 			}
 
 			deletions := slices.Concat(deleteAfter(all[2], 600), deleteAfter(all[1], tt.later...))
-			checkLosses(all[1:], deletions)
+			checkLosses(all[1:], deletions[:1])
 			if got := checkLosses(all, deletions); got != tt.want {
 				t.Errorf("open losses = %q, want %q", got, tt.want)
 			}
