@@ -17,8 +17,8 @@ import (
 // otherLogin is an address of a database besides the one with which dbbot reads it.
 type otherLogin struct {
 	url      ops.Secret
-	setting  string   // the first one with this address
-	purposes []string // of all settings with this address
+	topic    ops.Topic // its id is the first setting with this address
+	purposes []string  // of all settings with this address
 }
 
 // diagnoseWithAllLogins adds a step for each other login, if the server has answered.
@@ -45,30 +45,31 @@ func diagnoseWithAllLogins(diagnoser *diagnose.Diagnoser, reader *postgres.Reade
 
 // listOtherLogins has each address once, because some providers block all logins after a few failed ones.
 func listOtherLogins(d postgres.Database) (logins []otherLogin) {
-	add := func(url ops.Secret, setting, purpose string) {
+	include := func(url ops.Secret, topic ops.Topic, purpose string) {
 		known := slices.IndexFunc(logins, func(login otherLogin) bool { return login.url == url })
 		switch {
 		case url == "" || url == d.URL:
 		case known >= 0:
 			logins[known].purposes = append(logins[known].purposes, purpose)
 		default:
-			logins = append(logins, otherLogin{url: url, setting: setting, purposes: []string{purpose}})
+			logins = append(logins, otherLogin{url: url, topic: topic, purposes: []string{purpose}})
 		}
 	}
 
 	var backupURLs [2]ops.Secret
 	copy(backupURLs[:], d.BackupURLs)
 
-	add(d.MigrateURL, "migrate_url", "changes")
-	add(backupURLs[0], "backup_url", "backups")
-	add(backupURLs[1], "restore_url", "restores")
-	add(d.QueryURL, "query_url", "queries")
+	include(d.MigrateURL, ops.Topic{ID: "migrate_url"}, "changes")
+	include(backupURLs[0], ops.Topic{ID: "backup_url"}, "backups")
+	include(backupURLs[1], ops.Topic{ID: "restore_url"}, "restores")
+	include(d.QueryURL, ops.Topic{ID: "query_url"}, "queries")
 	return logins
 }
 
 func (o otherLogin) tryAsStep(ctx context.Context, database string) (step diagnose.Step) {
-	step.Topic = ops.Topic{ID: o.setting, Title: "Login for " + joinPurposes(o.purposes)}
-	options := connect.Options{URL: o.url, DisplayName: database, URLSetting: o.setting, Application: "dbbot"}
+	step.Topic = o.topic
+	step.Title = "Login for " + joinPurposes(o.purposes)
+	options := connect.Options{URL: o.url, DisplayName: database, URLSetting: o.topic.ID, Application: "dbbot"}
 
 	start := time.Now()
 	err := connect.TryLogin(ctx, options)

@@ -90,7 +90,7 @@ const maxShownKeyRunes = 70
 
 // askForIdentity keeps the private key for the next configuration.
 func (s *setupRun) askForIdentity(recipients []string) {
-	const question = "dbbot needs the private key to verify and restore backups, and stores a copy.\n" +
+	const question = "To verify and restore backups, dbbot stores a copy of the private key.\n" +
 		"The path of the key's file (Enter: keep the key offline)"
 
 	s.prompt.askUntilValid(question, func(path string) string {
