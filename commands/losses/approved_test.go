@@ -2,8 +2,14 @@ package losses
 
 import (
 	"testing"
+	"time"
 
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/loss"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 func TestApprovedSQLExplainsOnlyWhatItCanRemove(t *testing.T) {
@@ -28,6 +34,33 @@ func TestApprovedSQLExplainsOnlyWhatItCanRemove(t *testing.T) {
 	} {
 		if got := judgeSQL([]byte(sql)); got != want {
 			t.Errorf("%s: got %+v, want %+v", sql, got, want)
+		}
+	}
+}
+
+func TestOnlyRequestsWithoutCountedRowsExplainAnyTable(t *testing.T) {
+	counted := &ops.RequestResult{Rows: &ops.RowBalance{Deleted: map[string]int64{"public.a": 7}}}
+	since := time.Unix(1000, 0)
+
+	for name, test := range map[string]struct {
+		result       *ops.RequestResult
+		endedAt      time.Time
+		explainsAny  bool
+		balanceCount int
+	}{
+		"counted":          {counted, since.Add(time.Second), false, 1},
+		"by an older one":  {nil, since.Add(time.Second), true, 0},
+		"before the check": {counted, since.Add(-time.Second), false, 0},
+	} {
+		request := approval.Request{State: approval.Succeeded, EndedAt: test.endedAt, Result: test.result}
+		request.Command = command.RunInfo.Path
+		request.Target.Database = "shop"
+		tools := Tools{Requests: &commandtest.FakeRequestStore{Requests: []approval.Request{request}}}
+
+		approved, deleted, err := tools.readApproved(t.Context(), "shop", since)
+		testkit.FailOnError(t, err)
+		if approved.Rows != test.explainsAny || len(deleted) != test.balanceCount {
+			t.Errorf("%s: got %+v and %+v, want %+v", name, approved, deleted, test)
 		}
 	}
 }
