@@ -3,7 +3,6 @@
 package losses
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -102,10 +101,13 @@ func (t Tools) compareContents(
 	}
 
 	if now.Watched != nil { // a migration may have ended between the status and the estimates
-		now.Watched = cmp.Or(t.readWatchedHistories(ctx, database), now.Watched)
+		now.Watched, err = t.readWatchedHistories(ctx, database)
+		if err != nil {
+			return earlier, err
+		}
 	}
 
-	now.Approved, err = t.readApproved(ctx, database, since)
+	now.Approved, now.Deleted, err = t.readApproved(ctx, database, since)
 	if err != nil {
 		return earlier, err
 	}
@@ -140,7 +142,7 @@ func (t Tools) compareRoles(
 	for _, role := range checks.CompareRoles(earlier, logins.Value, at) {
 		old, _ := ops.Find(earlier, func(old checks.KnownRole) bool { return old.Name == role.Name })
 		if role.HasLoss() && !old.HasLoss() {
-			approved, err := t.readApproved(ctx, database, role.GoodAt)
+			approved, _, err := t.readApproved(ctx, database, role.GoodAt)
 			if err != nil {
 				return earlier, err
 			}
