@@ -18,6 +18,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
+	"github.com/dbbot/dbbot/ops/testkit/tasktest"
 )
 
 // fakeRestores returns the given preview, and remembers its arguments.
@@ -268,6 +269,7 @@ func TestOrphanedRestoreReportsWhetherItFinished(t *testing.T) {
 		{"restore orders-20261122 into shop_x", command.ChangeNotDone, "Nothing changed\n\ndbbot did not create shop_x. The partial restore is deleted."},
 	} {
 		r, tools := restoreTools(NightlyBackups())
+		tools.TaskRecords = &tasktest.MemoryStore{}
 		r.orphanedOutcome = restore.OrphanedRunOutcome{IsFinished: tt.outcome == command.ChangeDone, Repairs: []string{"dbbot_scratch_1"}}
 		if strings.Contains(tt.line, "over") && tt.outcome == command.ChangeDone {
 			r.orphanedOutcome.RetainedName = "shop_old_1"
@@ -275,6 +277,9 @@ func TestOrphanedRestoreReportsWhetherItFinished(t *testing.T) {
 		change := ParseChange(t, tools, tt.line)
 		planned, err := change.Plan(t.Context())
 		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := change.Run(t.Context(), approval.Request{ID: 42}, planned.Plan, IgnoreProgress); err != nil {
 			t.Fatal(err)
 		}
 		outcome, view, err := change.InspectOrphaned(t.Context(), approval.Request{ID: 42}, planned.Plan)

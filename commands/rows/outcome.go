@@ -73,11 +73,14 @@ func (r rowChangePlan) countRowBalance(statements []script.Statement, result tab
 			balance.Deleted[strings.ReplaceAll(own.Table, `"`, "")] += own.Rows
 		}
 	}
+	for _, related := range result.Cascaded {
+		balance.Deleted[strings.ReplaceAll(related.Table, `"`, "")] += related.Rows
+	}
 	for _, returned := range result.Inserted {
 		balance.Deleted[returned.Table] -= returned.Rows
 	}
 
-	relatedRows := result.Rows - tablerows.SumChangedRows(result.Tables)
+	relatedRows := result.Rows - tablerows.SumChangedRows(result.Tables) - tablerows.SumChangedRows(result.Cascaded)
 	balance.MaybeDeleted = relatedRows + result.RemovedRows
 	for _, change := range result.TriggerChanges {
 		balance.MaybeDeleted += change.Rows

@@ -41,6 +41,17 @@ func (c *changeSet) changesOf(t *table) *tableChanges {
 	return c.tables[len(c.tables)-1]
 }
 
+// listCascadedRows returns the rows that foreign keys delete.
+func (c *changeSet) listCascadedRows() (cascaded []ChangedTable) {
+	for _, changes := range c.tables {
+		deleted := ops.Filter(changes.relatedKeys, func(key string) bool { return changes.rows[key].isDeleted })
+		if len(deleted) > 0 {
+			cascaded = append(cascaded, ChangedTable{changes.table.Name, int64(len(deleted))})
+		}
+	}
+	return cascaded
+}
+
 // addOwnRows adds rows that the statement itself changes.
 func (c *changeSet) addOwnRows(group rowGroup) {
 	changes := c.changesOf(group.table)

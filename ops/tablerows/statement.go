@@ -159,6 +159,7 @@ func (u UndoTable) runUpdateOrDelete(ctx context.Context, watch *triggerWatch, s
 	}
 	result.Rows += int64(len(own.keys) + changes.relatedRows)
 	result.Tables = append(result.Tables, ChangedTable{own.table.Name, int64(len(own.keys))})
+	result.Cascaded = append(result.Cascaded, changes.listCascadedRows()...)
 	if err := checkApprovedRows(result.Rows, maxRows); err != nil {
 		return err
 	}

@@ -42,6 +42,7 @@ func (u UndoTable) String() string { return pgx.Identifier{undoSchema, u.tableNa
 type ChangeResult struct {
 	Rows           int64           // without those that triggers have changed
 	Tables         []ChangedTable  // the rows that the statement or dbbot has written itself, without foreign keys
+	Cascaded       []ChangedTable  // the rows that foreign keys have deleted with those of a statement
 	RemovedRows    int64           // among them, those that an undo has deleted
 	Inserted       []InsertedRows  // among them, those that an undo or a restore has brought back
 	TriggerChanges []TriggerChange // of other rows

@@ -173,7 +173,8 @@ func (s *Service) StopKeeping(ctx context.Context, database string, id backup.ID
 		return err
 	}
 
-	if released, _ := ops.Find(backups, func(b backup.Backup) bool { return b.ID == id }); released.IsKeptForLoss() {
+	released, _ := ops.Find(backups, func(b backup.Backup) bool { return b.ID == id })
+	if released.IsKeptForLoss() || released.PrecedesApprovedDeletion() {
 		accept := func(expected *backup.ExpectedChanges) { expected.Accept(backups[0], time.Now()) }
 		if err := o.UpdateExpectedChanges(ctx, database, accept); err != nil {
 			return err

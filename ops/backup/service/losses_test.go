@@ -101,6 +101,24 @@ func TestReleasedBackupIsNotKeptForTheSameLossAgain(t *testing.T) {
 	f.expectState(full, "deleted")
 }
 
+func TestBackupFromBeforeAnApprovedDeletionStaysUntilItIsReleased(t *testing.T) {
+	f := newLossFixture(t)
+	full := f.backUpAfter()
+	deletion := backup.Deletion{At: time.Now(), Rows: &ops.RowBalance{Deleted: map[string]int64{"public.orders": 20}}}
+	f.backUpAfter("DELETE FROM orders")
+
+	stored, _, err := f.List(t.Context(), "orders")
+	testkit.FailOnError(t, err)
+	reason := backup.ApplyDeletions(stored, []backup.Deletion{deletion}, time.Now())[full]
+	testkit.FailOnError(t, f.Keep(t.Context(), "orders", full, reason))
+	f.backUpAfter()
+	f.expectState(full, "35 days")
+
+	testkit.FailOnError(t, f.StopKeeping(t.Context(), "orders", full))
+	f.backUpAfter()
+	f.expectState(full, "deleted")
+}
+
 func TestAnswerEndsOnlyTheLossesOfItsAlarm(t *testing.T) {
 	f := newLossFixture(t)
 	first := f.backUpAfter("CREATE TABLE notes AS SELECT 1 AS id", "CREATE TABLE tags AS SELECT 1 AS id")
