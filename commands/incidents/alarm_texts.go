@@ -18,7 +18,7 @@ import (
 // WithoutDetails returns an observation that only says what kind of problem there is, and whom to ask for more.
 func WithoutDetails(o problem.Problem) problem.Problem {
 	status := "/db status " + command.QuoteArg(o.Database)
-	short := problem.Problem{Database: o.Database, Kind: o.Kind, LossFoundAt: o.LossFoundAt}
+	short := problem.Problem{Database: o.Database, Kind: o.Kind, Variant: o.Variant, LossFoundAt: o.LossFoundAt}
 	if o.Summary != "" {
 		short.Summary = "Problem with " + o.Database + ": " + strings.ToLower(o.Kind.Definition().Name)
 		short.Fix = "It is private, so only people who may read it get details: " + status
@@ -40,7 +40,8 @@ func groupAlarms(alarms []alarm.Alarm) (groups []alarmGroup) {
 			isSameKindOfFailure := (group[0].Topic == problem.LoginTopic) == (a.Topic == problem.LoginTopic)
 			isSameCause := group[0].Summary == a.Summary || a.Topic == problem.LoginTopic
 			isSameTopic := group[0].Topic == a.Topic || !a.Kind.Definition().IsPerTopic
-			return group[0].Kind == a.Kind && (isSameTask || isSameCause) && isSameKindOfFailure && isSameTopic
+			isSameKind := group[0].Kind == a.Kind && group[0].Variant == a.Variant
+			return isSameKind && (isSameTask || isSameCause) && isSameKindOfFailure && isSameTopic
 		})
 		if i < 0 {
 			i, groups = len(groups), append(groups, nil)
@@ -51,15 +52,12 @@ func groupAlarms(alarms []alarm.Alarm) (groups []alarmGroup) {
 }
 
 func (ag alarmGroup) texts() problem.Definition {
-	texts := ag[0].Kind.Definition()
+	texts := ag[0].Definition()
 	if len(ag) == 1 && ag[0].Task.Name != "" {
 		texts.Past = ag[0].Task.Activity + " failed"
 	}
 	if ag[0].Topic == problem.LoginTopic && ag[0].Kind != problem.BackupNotStarted {
 		texts.Headline, texts.PluralHeadline, texts.Past = "dbbot cannot log in to %s", "", "dbbot could not log in"
-	}
-	if ag[0].Topic == problem.LostRowsTopic || ag[0].Topic == problem.UnorderedMigrationTopic {
-		texts.Headline, texts.PluralHeadline, texts.Past = "Data of %s may be lost", "", "Data was missing"
 	}
 	return texts
 }

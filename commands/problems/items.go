@@ -89,10 +89,7 @@ func formatTitle(p problem.Problem) string {
 	if p.Kind == problem.BackupUnusual { // its summary begins with its headline
 		return "The backups of " + database + " need attention"
 	}
-	if p.Topic == problem.UnorderedMigrationTopic {
-		return "Data of " + database + " may be lost"
-	}
-	return cmp.Or(p.Title, p.Task.Consequence, fmt.Sprintf(p.Kind.Definition().Headline, database))
+	return cmp.Or(p.Title, p.Task.Consequence, fmt.Sprintf(p.Definition().Headline, database))
 }
 
 func describeFacts(p problem.Problem) answer.Text {

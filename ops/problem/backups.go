@@ -55,6 +55,7 @@ var BackupUnusual = declare(Definition{
 	Headline:       "The latest backup of %s is unusual",
 	PluralHeadline: "The latest backups of %s are unusual",
 	Past:           "The latest backup was unusual",
+	Variants:       map[string]Variant{LostRowsTopic: possibleLoss},
 	HasOwnMessage:  true,
 	Subjects:       []Subject{Backups},
 	Question:       "backup list",

@@ -36,6 +36,8 @@ type Definition struct {
 	PluralHeadline string // %s is "3 databases"; empty if Headline fits
 	Past           string // a sentence without full stop, for a problem that has ended
 
+	Variants map[string]Variant // by the Variant of a problem, or else by its Topic
+
 	Rule            string // continues "Alarm if"; empty if that depends on the database's settings
 	NeedsQueries    bool   // it is checked only where dbbot queries the database regularly anyway
 	NeedsMigrations bool   // it is checked only where a folder of migrations is configured
@@ -57,6 +59,13 @@ type Definition struct {
 
 	Question        string                         // the path of the question that helps first
 	MoreSuggestions func(Problem) []ops.Suggestion // buttons after the problem's own; may be nil
+}
+
+// Variant gives some problems of a kind their own severity and words. People hear of them as of the others.
+type Variant struct {
+	Severity ops.Severity
+	Headline string // %s is the database, or "3 databases"
+	Past     string
 }
 
 // Urgency says how people hear of a problem.

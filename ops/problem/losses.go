@@ -1,5 +1,10 @@
 package problem
 
+import "github.com/dbbot/dbbot/ops"
+
+// possibleLoss is for missing data that people may have deleted on purpose.
+var possibleLoss = Variant{Severity: ops.Warning, Headline: "Data of %s may be lost", Past: "Data was missing"}
+
 // DataWiped is open from a confirmed loss until the data is back. Its Since is the last good time.
 // A database can have several at once.
 var DataWiped = declare(Definition{
@@ -10,6 +15,7 @@ var DataWiped = declare(Definition{
 	Headline:        "%s has lost data",
 	PluralHeadline:  "%s have lost data",
 	Past:            "Data was missing",
+	Variants:        map[string]Variant{UnorderedMigrationTopic: possibleLoss},
 	Rule:            "the migration history vanishes, or several large tables lose nearly all rows",
 	NeedsQueries:    true,
 	NeedsProduction: true,

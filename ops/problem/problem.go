@@ -35,6 +35,8 @@ type Problem struct {
 	Topic        string   `json:",omitempty"`
 	UnreadTopics []string `json:"-"`
 
+	Variant string `json:",omitempty"` // one of the kind's Variants; needed only if the Topic does not tell
+
 	// Source may name what has shown the problem. A check that could not read that does not close it.
 	Source        string   `json:",omitempty"`
 	UnreadSources []string `json:"-"`
@@ -82,12 +84,25 @@ const MaxNamedLostTables = 15
 // IsOpen reports whether the check has found something wrong.
 func (p Problem) IsOpen() bool { return p.Summary != "" }
 
-// Severity is that of the kind, unless the problem may be an ordinary release.
+// Severity is that of the problem's variant, or else of its kind.
 func (p Problem) Severity() ops.Severity {
-	if p.Topic == UnorderedMigrationTopic {
-		return ops.Warning
+	return cmp.Or(p.findVariant().Severity, p.Kind.Severity())
+}
+
+// Definition is that of the kind, with the words of the problem's variant.
+func (p Problem) Definition() Definition {
+	definition := p.Kind.Definition()
+	if variant := p.findVariant(); variant.Headline != "" {
+		definition.Headline = variant.Headline
+		definition.PluralHeadline = ""
+		definition.Past = variant.Past
 	}
-	return p.Kind.Severity()
+	return definition
+}
+
+// findVariant returns the zero value for an ordinary problem of its kind.
+func (p Problem) findVariant() Variant {
+	return p.Kind.Definition().Variants[cmp.Or(p.Variant, p.Topic)]
 }
 
 // IsSame reports whether both are about the same problem, whether it is open or not.
