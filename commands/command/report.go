@@ -23,6 +23,9 @@ type Report struct {
 	IsNeutral bool   // the fact is neither good nor bad, so the report is not green without a problem
 	Problems  []Item // they decide the severity
 
+	// Caveat is a fact that replaces a title which says that all is well. It names its subject, and is no problem.
+	Caveat string
+
 	IsOptional bool // everything works without it, so its outage is only a warning
 
 	// These fields are for an answer about this report alone.

@@ -54,6 +54,8 @@ func (rq ReportQuestion) answerAboutOne(r Report) *answer.View {
 		rq.addWorstProblem(short, problems[0])
 	case r.isUnread():
 		short.Title, short.Lead = r.shortName()+" was not read in time", r.Down.HintText()
+	case r.Caveat != "":
+		short.Title = r.Caveat
 	case len(unknown) == 0 && r.Short.Title != "":
 		short.Title = r.Short.Title
 	case r.Fact != "":

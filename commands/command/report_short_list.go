@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -50,7 +51,7 @@ func (rq ReportQuestion) beginAnswerAboutAll(groups reportGroups) *answer.View {
 		short.Severity = max(short.Severity, r.Severity())
 	}
 
-	switch {
+	switch caveat := findCaveat(groups.others); {
 	case len(groups.troubled) > 0:
 		short.Title = describeWorstProblem(groups.troubled)
 		short.Notification = answer.Textf("%s: %v", groups.troubled[0].shortName(), groups.troubled[0].ListProblems()[0].Headline)
@@ -58,6 +59,8 @@ func (rq ReportQuestion) beginAnswerAboutAll(groups reportGroups) *answer.View {
 	case len(groups.others) == 0:
 		short.Title = "No database is read yet"
 		return short
+	case caveat != "":
+		short.Title = caveat
 	case len(groups.unread) > 0:
 		short.Title = fmt.Sprintf("No problem found in %d of %d databases so far", len(groups.others), groups.count)
 	case short.Severity == ops.Unknown:
@@ -67,6 +70,17 @@ func (rq ReportQuestion) beginAnswerAboutAll(groups reportGroups) *answer.View {
 	first := groups.others[0]
 	short.Notification = answer.JoinTexts(": ", answer.PlainText(first.shortName()), answer.JoinTexts(" · ", first.factLines()...))
 	return short
+}
+
+// findCaveat prefers a production database.
+func findCaveat(reports []Report) (caveat string) {
+	for _, r := range reports {
+		if r.Caveat != "" && r.Target.IsProduction() {
+			return r.Caveat
+		}
+		caveat = cmp.Or(caveat, r.Caveat)
+	}
+	return caveat
 }
 
 // describeWorstProblem returns a title that names the worst problem, and the databases that have it.

@@ -1,16 +1,24 @@
 package incidents
 
 import (
+	"slices"
+	"time"
+
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/checks"
 	"github.com/dbbot/dbbot/ops/problem"
 )
 
-// observeFailingStatements raises one alarm for all critical findings that stop customers. It has the fix of the first.
+// refusalsSource is the source of a problem that only refused statements have shown.
+const refusalsSource = "refusals"
+
+// observeFailingStatements raises one alarm for all findings that stop customers, or may. It has the fix of the first.
 // findings have no rule of their own. all says which topics could not be read.
 func (t Tools) observeFailingStatements(s postgres.Status, findings, all []ops.Finding) problem.Problem {
-	stopping := ops.Filter(findings, func(f ops.Finding) bool { return f.Severity == ops.Critical && f.StopsCustomers })
+	stopping := ops.Filter(findings, func(f ops.Finding) bool {
+		return f.Severity == ops.Critical && f.StopsCustomers || f.Topic == checks.FailingStatementsTopic
+	})
 	if len(stopping) == 0 {
 		observation := observeTraffic(s, problem.StatementsFailing, checks.FailingStatementsTopic)
 		for _, f := range all {
@@ -21,8 +29,11 @@ func (t Tools) observeFailingStatements(s postgres.Status, findings, all []ops.F
 		return observation
 	}
 
-	observation := t.observeFinding(s.Target, problem.StatementsFailing, stopping[0])
+	observation := t.describeFinding(s.Target, problem.StatementsFailing, stopping[0])
 	observation.Topic = stopping[0].ID
+	if stopping[0].Severity < ops.Critical {
+		observation.Variant = problem.SuspectedVariant
+	}
 	for _, f := range stopping[1:] {
 		observation.Summary += "; " + f.Summary
 	}
@@ -33,7 +44,7 @@ func (t Tools) observeFailingStatements(s postgres.Status, findings, all []ops.F
 	return observation
 }
 
-// observeRollbacks stores the warning about unusual rollbacks, so that other processes know it.
+// observeRollbacks stores the warning about unusual rollbacks or refused statements, so that other processes know it.
 func (t Tools) observeRollbacks(s postgres.Status) problem.Problem {
 	rollbacks := s.Failures.Transactions
 	isUnusual := rollbacks.IsUnusual(s.Thresholds)
@@ -41,10 +52,18 @@ func (t Tools) observeRollbacks(s postgres.Status) problem.Problem {
 	observation := problem.RollbacksUnusual.AbsentFrom(s.Target.Database)
 
 	switch {
-	case len(s.Failures.Statements) > 0, isUsualAtThisTime:
+	case len(s.Failures.Statements) > 0:
+		return observation
+	case !isUnusual && s.Failures.Refusals.AreFrequent():
+		return t.observeRefusals(s)
+	case isUsualAtThisTime:
 		return observation
 	case !isUnusual:
-		return observeTraffic(s, problem.RollbacksUnusual, checks.ThroughputTopic)
+		observation = observeTraffic(s, problem.RollbacksUnusual, checks.ThroughputTopic)
+		if s.Failures.LacksRefusalHistory {
+			observation.UnreadSources = []string{refusalsSource}
+		}
+		return observation
 	}
 
 	observation.Topic = checks.ThroughputTopic.ID
@@ -52,6 +71,20 @@ func (t Tools) observeRollbacks(s postgres.Status) problem.Problem {
 	observation.Since = rollbacks.Since
 	t.addFix(&observation, s.Target, checks.CheckFailures(s.Failures, s.Thresholds).Fix)
 	return addFailure(observation, s)
+}
+
+func (t Tools) observeRefusals(s postgres.Status) problem.Problem {
+	observation := problem.Problem{
+		Database: s.Target.Database,
+		Kind:     problem.RollbacksUnusual,
+		Variant:  problem.RefusedVariant,
+		Topic:    checks.ThroughputTopic.ID,
+		Source:   refusalsSource,
+		Summary:  "one of them is " + checks.NameRefusal(s.Failures.Refusals),
+		Since:    s.Failures.Refusals.Since,
+	}
+	t.addFix(&observation, s.Target, checks.CheckFailures(s.Failures, s.Thresholds).Fix)
+	return observation
 }
 
 // observeTraffic returns the result of a check that has found no failure, perhaps only because it has no history.
@@ -76,9 +109,13 @@ func toTraffic(s postgres.Status) problem.Traffic {
 		traffic.Calls += calls
 	}
 
+	toOwnClock := func(serverTime time.Time) time.Time { return s.At.Add(serverTime.Sub(statements.ReadAt)) }
 	for _, a := range statements.Attempts {
-		age := statements.ReadAt.Sub(a.StartedAt) // both are by the server's clock
-		traffic.Attempts = append(traffic.Attempts, problem.Attempt{ID: a.ID, TextHash: a.TextHash, At: s.At.Add(-age)})
+		attempt := problem.Attempt{ID: a.ID, TextHash: a.TextHash, At: toOwnClock(a.StartedAt)}
+		traffic.Attempts = append(traffic.Attempts, attempt)
+	}
+	for _, r := range statements.Refusals {
+		traffic.Refusals = append(traffic.Refusals, problem.Attempt{TextHash: r.TextHash, At: toOwnClock(r.StartedAt)})
 	}
 	return traffic
 }
@@ -107,6 +144,12 @@ func addFailure(observation problem.Problem, s postgres.Status) problem.Problem 
 			statement.UsualRate = stopped.UsualRate
 		}
 		failure.Statements = append(failure.Statements, statement)
+
+		for _, refusal := range stopped.NewRefusals.Latest {
+			if !slices.Contains(failure.RefusedTexts, refusal.TextHash) {
+				failure.RefusedTexts = append(failure.RefusedTexts, refusal.TextHash)
+			}
+		}
 	}
 
 	observation.Failure = failure

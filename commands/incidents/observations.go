@@ -59,7 +59,9 @@ func (t Tools) ObserveStatus(s postgres.Status) []problem.Problem {
 	}
 
 	all := slices.Concat(shown, omitted)
-	observations = append(observations, t.observeFailingStatements(s, withoutOwnRule, all), t.observeRollbacks(s))
+	failing := t.observeFailingStatements(s, withoutOwnRule, all)
+	failing.Successes = s.Failures.Successes
+	observations = append(observations, failing, t.observeRollbacks(s))
 	observations = append(observations, t.observeOtherFindings(s, all, observations)...)
 	markSessionSource(observations, seesSessions)
 
@@ -104,11 +106,17 @@ func (t Tools) observeFinding(target ops.Target, condition problem.Kind, f ops.F
 	observation := problem.Problem{Database: target.Database, Kind: condition}
 	switch f.Severity {
 	case ops.Critical:
-		observation.Summary, observation.Consequence = f.Summary, f.Why
-		t.addFix(&observation, target, f.Fix)
+		return t.describeFinding(target, condition, f)
 	case ops.Warning:
 		observation.Remark = f.Summary
 	}
+	return observation
+}
+
+// describeFinding returns an open problem with the words of a finding.
+func (t Tools) describeFinding(target ops.Target, kind problem.Kind, f ops.Finding) problem.Problem {
+	observation := problem.Problem{Database: target.Database, Kind: kind, Summary: f.Summary, Consequence: f.Why}
+	t.addFix(&observation, target, f.Fix)
 	return observation
 }
 

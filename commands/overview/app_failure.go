@@ -76,8 +76,11 @@ func (d DatabaseStatus) canFailRequests(item command.Item) bool {
 
 	// Requests often time out before the wait for a lock is critical.
 	isLockWait := item.Question == command.LocksInfo.Path && item.Severity == ops.Warning
-	if isLockWait || item.Severity != ops.Critical {
-		return isLockWait
+	if isLockWait || item.Topic == checks.FailingStatementsTopic {
+		return true
+	}
+	if item.Severity != ops.Critical {
+		return false
 	}
 
 	stopsCustomers := slices.ContainsFunc(d.Findings, func(f ops.Finding) bool {

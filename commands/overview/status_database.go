@@ -94,6 +94,7 @@ func (t Tools) ReadDatabaseStatus(ctx context.Context, asker command.Asker, targ
 	now := t.repeatChecks(s, releases)
 	now.Results = append(now.Results, providerLimits.CheckLimits(target.Database)...)
 	s.isWatched = t.readRecords().IsCurrent()
+	s.Status.Failures.Successes = s.Status.Failures.Successes.Continue(t.readRecords().FindSuccesses(target.Database))
 	s.hasLog = t.Incidents.HasLog(s.Status.ReportHeader)
 	s.problems = t.Problems.List(ctx, t.readRecords(), now)
 
@@ -197,6 +198,7 @@ func (d DatabaseStatus) BuildReport() command.Report {
 	if d.localMigrationsCannotRun {
 		r.Short.Title = answer.ShortName(d.Target.Database) + " is up, but this project's migrations cannot run there"
 	}
+	r.Caveat = d.DescribeFallenSuccesses()
 
 	described, sessionProblems := databases.DescribedPIDs{}, d.SessionProblems(databases.SessionTopics...)
 	for _, f := range d.findingsWorstFirst() {

@@ -95,6 +95,11 @@ func (r Records) FindProblem(database string, kind problem.Kind) (_ problem.Prob
 	return r.alarms.FindProblem(database, kind)
 }
 
+// FindSuccesses returns what the last check has stored about the successful statements of a database.
+func (r Records) FindSuccesses(database string) problem.Successes {
+	return r.alarms.Successes[database]
+}
+
 // Reading is what a caller has just found out about a database. It is newer than the records, so it overrules them.
 type Reading struct {
 	Target   ops.Target        // zero for the tasks of dbbot itself

@@ -68,6 +68,8 @@ type State struct {
 	CheckedAt      time.Time    `json:"Looked,omitzero"` // time of the last check of all databases
 	ReadAt         time.Time    `json:"-"`               // when dbbot read this state, by the clock of the state database
 	LastRequestAt  time.Time    `json:"-"`               // when a request was last made or ended, by the same clock
+
+	Successes map[string]problem.Successes `json:",omitempty"` // by database
 }
 
 // MaxCheckAge is how old the last complete check may be. There is one every minute.

@@ -76,6 +76,7 @@ func (state State) Evaluate(result CheckResult, now time.Time) Evaluation {
 		s.CheckedAt = now
 	}
 	observations := slices.Concat(result.Observations, s.recordTaskResults())
+	s.recordSuccesses()
 	s.endUnwatchedAlarmsAndForgetOld()
 	for _, observation := range observations {
 		if !result.IsWatched(observation.Database, observation.Kind) {
@@ -171,6 +172,7 @@ func (e *evaluator) updateAlarm(open *openAlarm, observation problem.Problem) {
 		if open.GoodSince != nil {
 			e.markIncidentChanged(open.incident.ID) // the message says that the problem has disappeared
 		}
+		e.showNewSeverity(open, observation)
 		e.notifyOfFurtherLoss(open, observation)
 		observation.Since = open.Since
 		open.Problem, open.LastSeenAt, open.GoodSince = observation, e.now, nil
@@ -191,6 +193,20 @@ func (e *evaluator) updateAlarm(open *openAlarm, observation problem.Problem) {
 	}
 	if e.now.Sub(*open.GoodSince) >= clearDelay {
 		e.endAlarm(open)
+	}
+}
+
+// showNewSeverity changes the message at once. People who have silenced a warning are told if it becomes critical.
+func (e *evaluator) showNewSeverity(open *openAlarm, observation problem.Problem) {
+	if observation.Severity() == open.Severity() {
+		return
+	}
+	e.markIncidentChanged(open.incident.ID)
+
+	isSilenced := open.incident.AcknowledgedBy != nil || open.incident.isSnoozed(e.now)
+	if isSilenced && observation.Severity() > open.Severity() {
+		open.incident.restartNotifications(e.now)
+		e.updateKinds[open.incident.ID] = IncidentWorsened
 	}
 }
 

@@ -7,17 +7,22 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 // Failures says whether the statements of the application still succeed, compared with the database's own past.
 //
 // pg_stat_statements counts only successes, so a failing statement stops counting. Releases and quiet hours stop
-// statements too. So a statement needs evidence of failure: unusually many rollbacks, or sessions that keep trying it.
+// statements too. So a statement needs evidence of failure: unusually many rollbacks, sessions that keep trying it, or
+// new statements that PostgreSQL refuses.
 type Failures struct {
 	Transactions FailingTransactions
 	Stopped      []StoppedStatement // the most likely to fail comes first
+	Refusals     Refusals
+	Successes    problem.Successes
 
-	LacksHistory bool // this process has not read the database for long enough to find a failure
+	LacksHistory        bool // this process has not read the database for long enough to find a failure
+	LacksRefusalHistory bool // nor to find that refusals have ended
 
 	// Package load fills these in.
 	Statements []StoppedStatement // those of Stopped that belong to the application, with their texts and errors
@@ -33,6 +38,7 @@ type StoppedStatement struct {
 	UsualRate    float64   // calls a minute; 0 if unknown
 	SuccessCount int64     // since it stopped
 	AttemptCount int       // in pg_stat_activity since its last success; 0 if they are no evidence
+	NewRefusals  Refusals  // of texts that appeared when it stopped
 
 	StatementCheck
 }
@@ -53,13 +59,25 @@ type StatementAttempt struct {
 // ListSuspects returns the stopped statements for which there is evidence of failure.
 func (f Failures) ListSuspects(limits Thresholds) []StoppedStatement {
 	hasRollbacks := f.Transactions.IsUnusual(limits)
-	return ops.Filter(f.Stopped, func(s StoppedStatement) bool { return hasRollbacks || s.AttemptCount > 0 })
+	return ops.Filter(f.Stopped, func(s StoppedStatement) bool {
+		return hasRollbacks || s.AttemptCount > 0 || s.NewRefusals.AreFrequent()
+	})
+}
+
+// IsConfirmed reports whether PostgreSQL has an error for one of Statements, or refuses what has taken its place.
+func (f Failures) IsConfirmed() bool {
+	return slices.ContainsFunc(f.Statements, func(s StoppedStatement) bool {
+		return s.Error != "" || s.NewRefusals.ReadCount > 0
+	})
 }
 
 // FindBeginning returns when dbbot first saw the failures.
 func (f Failures) FindBeginning() time.Time {
 	if len(f.Statements) > 0 {
 		return f.Statements[0].NoticedAt
+	}
+	if f.Refusals.AreFrequent() {
+		return f.Refusals.Since
 	}
 	return f.Transactions.Since
 }
@@ -91,6 +109,8 @@ const (
 type failureHistory struct {
 	firstReadAt time.Time
 	rollbacks   rollbackHistory
+	refusals    refusalHistory
+	successes   successHistory
 	statements  map[int64]*callHistory
 	previous    timedValue[Statements]
 	idsByText   map[int64]int64 // by the hash of a text with which a statement has succeeded
@@ -103,6 +123,7 @@ type callHistory struct {
 
 	usualUntil   time.Time // the last read with the usual number of calls
 	stoppedSince time.Time // the read after it; zero while the calls are usual
+	stoppedRead  int       // the number of that read in the refusalHistory
 	successCount int64     // since usualUntil
 	explainedAt  time.Time // when it last explained unusual rollbacks
 
@@ -115,6 +136,8 @@ func (fh *failureHistory) findFailures(status *Status, now time.Time) Failures {
 	if status.Counters.Fault == nil && now.Sub(fh.rollbacks.latest.readAt) >= minComparedPeriod {
 		fh.rollbacks.record(status, now)
 		if status.Statements.Fault == nil {
+			fh.refusals.record(status.Statements.Value.Refusals, fh.previous.value.ReadAt, now)
+			fh.successes.record(fh.previous, timedValue[Statements]{status.Statements.Value, now})
 			fh.recordCalls(status.Statements.Value, now)
 		}
 	}
@@ -122,8 +145,12 @@ func (fh *failureHistory) findFailures(status *Status, now time.Time) Failures {
 	transactions := fh.rollbacks.findFailing()
 	fh.firstReadAt = cmp.Or(fh.firstReadAt, now)
 	return Failures{
-		Transactions: transactions, Stopped: fh.listStopped(transactions, now),
-		LacksHistory: now.Sub(fh.firstReadAt) < minFailingPeriod,
+		Transactions:        transactions,
+		Stopped:             fh.listStopped(transactions, now),
+		Refusals:            fh.refusals.findAll(),
+		Successes:           fh.successes.latest,
+		LacksHistory:        now.Sub(fh.firstReadAt) < minFailingPeriod,
+		LacksRefusalHistory: fh.refusals.readCount < comparedReads,
 	}
 }
 
@@ -144,6 +171,9 @@ func (fh *failureHistory) recordCalls(current Statements, now time.Time) {
 
 		history := cmp.Or(fh.statements[id], &callHistory{usualUntil: fh.previous.readAt})
 		history.recordSuccesses(calls-earlierCalls, now.Sub(fh.previous.readAt), now)
+		if history.stoppedSince.Equal(now) {
+			history.stoppedRead = fh.refusals.readCount
+		}
 		if calls == earlierCalls && calls >= minCallsBeforeAttempts {
 			history.recordAttempts(attemptCounts[id], now)
 		}
@@ -221,18 +251,26 @@ func (ch *callHistory) countFailedAttempts() int {
 	return ch.attemptCount
 }
 
-func (ch *callHistory) explainsRollbacks(failing FailingTransactions, now time.Time) bool {
-	if failing.Period == 0 || ch.stoppedSince.IsZero() || ch.regularPeriods < minRegularPeriods {
+// hasStopped reports whether the statement was regular, and has lacked its calls for a while.
+func (ch *callHistory) hasStopped(now time.Time) bool {
+	if ch.stoppedSince.IsZero() || ch.regularPeriods < minRegularPeriods {
 		return false
 	}
 
 	missingCalls := ch.usualRate.predict(now.Sub(ch.usualUntil)) - float64(ch.successCount)
+	return now.Sub(ch.stoppedSince) >= minFailingPeriod && missingCalls >= minMissingCalls
+}
+
+func (ch *callHistory) explainsRollbacks(failing FailingTransactions, now time.Time) bool {
+	if failing.Period == 0 || !ch.hasStopped(now) {
+		return false
+	}
+
 	stoppedEarlierBy := failing.Since.Sub(ch.stoppedSince)
 	beganTogether := stoppedEarlierBy <= maxEarlierStop || now.Sub(ch.explainedAt) <= explainedRollbacksTTL
 	minRollbacks := minRollbacksPerCall * ch.usualRate.predict(time.Duration(failing.Period))
 
-	hasLasted := now.Sub(ch.stoppedSince) >= minFailingPeriod && missingCalls >= minMissingCalls
-	return hasLasted && beganTogether && float64(failing.Rollbacks) >= minRollbacks
+	return beganTogether && float64(failing.Rollbacks) >= minRollbacks
 }
 
 func (fh *failureHistory) listStopped(failing FailingTransactions, now time.Time) (stopped []StoppedStatement) {
@@ -257,12 +295,15 @@ func (fh *failureHistory) listStopped(failing FailingTransactions, now time.Time
 		if allAttempts >= minFailedAttempts {
 			statement.AttemptCount = history.countFailedAttempts()
 		}
+		if history.hasStopped(fh.previous.readAt) && !fh.previous.value.UncountedIDs[id] {
+			statement.NewRefusals = fh.refusals.findNew(history.stoppedRead)
+		}
 
 		explainsRollbacks := history.explainsRollbacks(failing, fh.previous.readAt)
 		if explainsRollbacks {
 			history.explainedAt = now
 		}
-		if explainsRollbacks || statement.AttemptCount > 0 {
+		if explainsRollbacks || statement.AttemptCount > 0 || statement.NewRefusals.AreFrequent() {
 			stopped = append(stopped, statement)
 		}
 	}

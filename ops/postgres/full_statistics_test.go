@@ -39,8 +39,7 @@ func TestStatusReadsFullStatisticsWithoutRepeatedScans(t *testing.T) {
 
 	file, err := os.ReadFile("sql/statements.sql")
 	testkit.FailOnError(t, err)
-	sql := strings.NewReplacer("{{schema of pg_stat_statements}}", "public",
-		"{{statement of dbbot}}", ownStatementSQL, "{{session of dbbot}}", ownSessionSQL).Replace(string(file))
+	sql := expandPlaceholders(strings.ReplaceAll(string(file), statStatementsPlaceholder, "public"), OldestVersion)
 	knownIDs := formatArray(slices.Collect(maps.Keys(status.Statements.Value.Calls)))
 	rows, err := conn.Query(t.Context(), "EXPLAIN (ANALYZE, TIMING OFF)\n"+sql, "{}", "{}", "", knownIDs)
 	testkit.FailOnError(t, err)

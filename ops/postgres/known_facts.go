@@ -15,6 +15,7 @@ import (
 type lastAnswers struct {
 	history      []byte
 	statementIDs []int64
+	uncountedIDs map[int64]bool // a stored map is never changed
 }
 
 func (d *database) skipKnownFacts(q Query) Query {
@@ -79,17 +80,19 @@ func (la *lastAnswers) skipKnownIDs(q Query) Query {
 		}
 
 		statements := &status.Statements.Value
-		if err := statements.addKnownCalls(ids, answer); err != nil {
+		if err := statements.addKnownCalls(ids, la.uncountedIDs, answer); err != nil {
 			status.Statements = Reading[Statements]{Fault: unreadableAnswerError(q.fileName, err)}
 		}
 		la.statementIDs = slices.Collect(maps.Keys(statements.Calls))
+		la.uncountedIDs = statements.UncountedIDs
 	}
 	return q.WithArgs(formatArray(ids))
 }
 
-func (s *Statements) addKnownCalls(ids []int64, answer []byte) error {
+func (s *Statements) addKnownCalls(ids []int64, uncountedIDs map[int64]bool, answer []byte) error {
 	var known struct {
-		Calls []*int64 `json:"known_calls"`
+		Calls           []*int64 `json:"known_calls"`
+		NewUncountedIDs []int64  `json:"uncounted"`
 	}
 	if err := json.Unmarshal(answer, &known); err != nil {
 		return err
@@ -104,6 +107,13 @@ func (s *Statements) addKnownCalls(ids []int64, answer []byte) error {
 	for i, calls := range known.Calls {
 		if calls != nil {
 			s.Calls[ids[i]] = *calls
+		}
+	}
+
+	s.UncountedIDs = map[int64]bool{}
+	for id := range s.Calls {
+		if uncountedIDs[id] || slices.Contains(known.NewUncountedIDs, id) {
+			s.UncountedIDs[id] = true
 		}
 	}
 	return nil

@@ -15,6 +15,13 @@ var commandAndTable = lazyregexp.New(`(?is)^(SELECT .*? FROM|DELETE FROM|INSERT 
 
 // Summarize returns what a statement does to which table: "SELECT … FROM orders". It returns the whole text if that is not clear.
 func (n NormalizedSQL) Summarize() string {
+	if name, hasTable := n.nameCommandAndTable(); hasTable {
+		return name
+	}
+	return string(n)
+}
+
+func (n NormalizedSQL) nameCommandAndTable() (name string, hasTable bool) {
 	var outside strings.Builder // the text without what is in brackets
 	depth := 0
 	for _, token := range n.splitTokens() {
@@ -30,13 +37,13 @@ func (n NormalizedSQL) Summarize() string {
 	}
 	match := commandAndTable.FindStringSubmatch(outside.String())
 	if match == nil {
-		return string(n)
+		return "", false
 	}
 	command := strings.ToUpper(match[1])
 	if strings.HasPrefix(command, "SELECT") {
 		command = "SELECT … FROM"
 	}
-	return command + " " + strings.TrimPrefix(strings.ReplaceAll(match[2], `"`, ""), "public.")
+	return command + " " + strings.TrimPrefix(strings.ReplaceAll(match[2], `"`, ""), "public."), true
 }
 
 // IsPlannable reports whether the statement begins with a keyword for which PostgreSQL makes a plan.

@@ -266,6 +266,10 @@ type Statements struct {
 	Attempts []StatementAttempt `json:"attempts"` // read before Calls
 	ReadAt   time.Time          `json:"at"`       // after Calls, by the server's clock
 
+	Refusals     []Refusal      `json:"refusals"` // of the last two minutes, the newest first
+	IsTracked    bool           `json:"tracked"`  // the server's settings let pg_stat_statements count
+	UncountedIDs map[int64]bool `json:"-"`        // those of Calls that are dbbot's own, pings, BEGIN and the like
+
 	// Reader.AddSlowStatements fills these in.
 	Slow       []Statement  `json:"-"` // with their calls in SlowPeriod, the slowest first
 	SlowPeriod ops.Duration `json:"-"`

@@ -57,6 +57,10 @@ var sqlByVersion = map[string][]struct {
 	},
 	"statement of dbbot": {{14, ownStatementSQL}},
 	"session of dbbot":   {{14, ownSessionSQL}},
+
+	"statement uses data":       {{14, usesDataSQL}},
+	"session reports query ids": {{14, reportsQueryIDsSQL}},
+
 	"older collation": { // PostgreSQL 15 stores the collation version of a database
 		{14, `NULL`},
 		{15, `(SELECT datcollate FROM here WHERE datcollversion <> pg_database_collation_actual_version(oid))`},

@@ -1,5 +1,7 @@
 package problem
 
+import "github.com/dbbot/dbbot/ops"
+
 var EndpointFailing = declare(Definition{
 	Kind:           "health",
 	Rank:           30,
@@ -14,6 +16,14 @@ var EndpointFailing = declare(Definition{
 	Question:       "timeline",
 })
 
+// The variants of StatementsFailing and RollbacksUnusual.
+const (
+	// SuspectedVariant means that a statement has stopped, but dbbot has seen no error or refusal from PostgreSQL.
+	SuspectedVariant = "suspected"
+	// RefusedVariant means that PostgreSQL refuses statements, but no regular one has stopped with that.
+	RefusedVariant = "refused"
+)
+
 // StatementsFailing is any critical finding that stops customers and has no kind of its own.
 var StatementsFailing = declare(Definition{
 	Kind:         "failing",
@@ -26,6 +36,14 @@ var StatementsFailing = declare(Definition{
 	Rule:         "the status has a critical finding that stops customers, such as a read-only database",
 	NeedsQueries: true,
 	Question:     "status",
+
+	Variants: map[string]Variant{
+		SuspectedVariant: {
+			Severity: ops.Warning,
+			Headline: "Statements may be failing on %s",
+			Past:     "Statements may have failed",
+		},
+	},
 })
 
 // RollbacksUnusual stays out of the channel, because a release that handles duplicates looks the same.
@@ -40,4 +58,12 @@ var RollbacksUnusual = declare(Definition{
 	NeedsQueries: true,
 	ShownBy:      "throughput",
 	Question:     "status",
+
+	Variants: map[string]Variant{
+		RefusedVariant: {
+			Severity: ops.Warning,
+			Headline: "PostgreSQL refuses statements on %s",
+			Past:     "PostgreSQL refused statements",
+		},
+	},
 })

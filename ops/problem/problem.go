@@ -45,6 +45,8 @@ type Problem struct {
 	Failure *Failure `json:",omitempty"`
 	Traffic *Traffic `json:"-"`
 
+	Successes Successes `json:"-"` // for the kind StatementsFailing; stored whether the problem is open or not
+
 	// Culprit identifies what causes the problem, such as a transaction. If RaiseDelay is set, the problem counts only
 	// when the same culprit has caused it for that long. Checks without the problem may lie in between.
 	Culprit    string        `json:",omitempty"`

@@ -32,6 +32,7 @@ type Traffic struct {
 	Counters
 	CallsByID map[int64]int64
 	Attempts  []Attempt
+	Refusals  []Attempt // without ids
 }
 
 // Attempt is the last statement of a session.
@@ -45,6 +46,8 @@ type Attempt struct {
 type Failure struct {
 	Counters                      // at the last evidence of the failure
 	Statements []FailingStatement `json:",omitempty"` // empty if dbbot could name none
+
+	RefusedTexts []int64 `json:",omitempty"` // hashes of what PostgreSQL has refused since the statements stopped
 
 	// These are shares of all transactions. They are 0 if only sessions have shown the failure.
 	UsualRollbacks, ExcessRollbacks float64
@@ -88,7 +91,7 @@ func (f Failure) compare(now Traffic) (next Failure, hasRecovered bool) {
 		return f, false
 	case len(f.Statements) == 0 && now.At.Sub(f.ConfirmedAt) > maxUnnamedAge, f.haveAllSucceeded(now):
 		return f, true
-	case wasReset, !areCallsComparable, f.isStillAttempted(now):
+	case wasReset, !areCallsComparable, f.isStillAttempted(now), f.isStillRefused(now):
 		return f.restartAt(now), false
 	case f.ExcessRollbacks == 0:
 		if f.QuietSince.IsZero() {
@@ -137,6 +140,12 @@ func (f Failure) isStillAttempted(now Traffic) bool {
 			return isSame && a.At.After(f.At)
 		}
 		return !f.hasSucceeded(s, now) && slices.ContainsFunc(now.Attempts, isAttempt)
+	})
+}
+
+func (f Failure) isStillRefused(now Traffic) bool {
+	return slices.ContainsFunc(now.Refusals, func(a Attempt) bool {
+		return a.At.After(f.At) && slices.Contains(f.RefusedTexts, a.TextHash)
 	})
 }
 

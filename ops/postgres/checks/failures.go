@@ -16,16 +16,23 @@ var FailingStatementsTopic = ops.Topic{ID: "failing_statements", Title: "Failing
 const askForError = "Find the error in the application's log, and paste it after `/db`."
 
 // CheckFailures says whether the statements of the application still succeed. If it cannot name one that fails, its
-// topic is ThroughputTopic. That is only a warning, because an import that skips duplicates can look like an outage.
+// topic is ThroughputTopic. That is only a warning, because an import that skips duplicates, or a broken exporter, can
+// look like an outage. So is a stopped statement without an error or a refusal from PostgreSQL.
 func CheckFailures(failures postgres.Failures, limits postgres.Thresholds) ops.Finding {
 	if len(failures.Statements) > 0 {
 		return describeFailingStatements(failures, limits)
 	}
 
 	f := ops.Finding{Topic: ThroughputTopic, Severity: ops.OK}
+	var facts []string
+	if failures.Refusals.AreFrequent() {
+		facts = append(facts, "PostgreSQL refuses statements such as "+NameRefusal(failures.Refusals))
+	}
 	if failures.Transactions.IsUnusual(limits) {
-		summary := describeRollbacks(failures.Transactions) + describeChange(failures)
-		addProblem(&f, ops.Warning, ops.Words(askForError), "%s", summary)
+		facts = append(facts, describeRollbacks(failures.Transactions))
+	}
+	if len(facts) > 0 {
+		addProblem(&f, ops.Warning, ops.Words(askForError), "%s", strings.Join(facts, "; ")+describeChange(failures))
 	}
 	return f
 }
@@ -52,7 +59,12 @@ func describeFailingStatements(failures postgres.Failures, limits postgres.Thres
 		outcome = "has hardly succeeded"
 	}
 	since := statement.Since.UTC().Format("15:04 UTC")
-	f.Summary = fmt.Sprintf("%s %s since %s%s", nameStatement(statement), outcome, since, describeChange(failures))
+	evidence := fmt.Sprintf("%s since %s%s", outcome, since, describeChange(failures))
+	f.Summary = nameStatement(statement) + " " + evidence
+	if !failures.IsConfirmed() {
+		f.Severity = ops.Warning
+		f.Summary = nameStatement(statement) + " may be failing. It " + evidence
+	}
 
 	var facts []string
 	if statement.UsualRate >= 2 {
@@ -65,6 +77,9 @@ func describeFailingStatements(failures postgres.Failures, limits postgres.Thres
 		if known, _ := errorcause.FindStatementError(statement.Error); known.Kind != nil {
 			f.Fix = ops.Words(known.Fix)
 		}
+	case statement.NewRefusals.ReadCount > 0:
+		facts = append(facts, "PostgreSQL now refuses statements such as "+NameRefusal(statement.NewRefusals)+".")
+		f.Fix = ops.Words("If a release has gone live, check that its migrations have run. " + askForError)
 	case failures.Transactions.IsUnusual(limits):
 		facts = append(facts, describeRollbacks(failures.Transactions)+".")
 	default:
@@ -78,9 +93,15 @@ func describeFailingStatements(failures postgres.Failures, limits postgres.Thres
 	return f
 }
 
+const maxStatementNameRunes = 60
+
 func nameStatement(statement postgres.StoppedStatement) string {
-	const maxRunes = 60
-	return ops.Printable(statement.Query.Summarize(), maxRunes)
+	return ops.Printable(statement.Query.Summarize(), maxStatementNameRunes)
+}
+
+// NameRefusal names the newest of at least one refused statement.
+func NameRefusal(refusals postgres.Refusals) string {
+	return ops.Printable(refusals.Latest[0].Name, maxStatementNameRunes)
 }
 
 func nameOtherStatements(statements []postgres.StoppedStatement) (names []string) {

@@ -4,6 +4,8 @@
 -- known texts. The texts are normalized by the extension, and dbbot redacts them again.
 -- "calls" and "attempts" show which statements no longer succeed. "at" must be read after them.
 -- "known_calls" has the calls of the ids in $4, in their order, and "calls" has only the others.
+-- "uncounted" has those of the others that are no work of the application. Only new ids need their texts for that.
+-- "refusals" are last statements without an id, which PostgreSQL has refused before it planned them.
 -- The planner expects a few rows here, and would join thousands in nested loops. It cannot do that with FULL JOIN.
 WITH recorded AS MATERIALIZED (
   SELECT queryid, userid, toplevel, calls, total_exec_time, max_exec_time
@@ -49,6 +51,18 @@ SELECT json_build_object(
     WHERE datname = current_database() AND state IN ('idle', 'idle in transaction (aborted)')
       AND query_start IS NOT NULL AND NOT {{session of dbbot}}
     ORDER BY query_start DESC LIMIT 100) a),
+  'refusals', (SELECT json_agg(r) FROM (
+    SELECT left(query, 1000) AS query, max(query_start) AS started
+    FROM pg_stat_activity a
+    WHERE datname = current_database() AND state LIKE 'idle%' AND query_id IS NULL AND {{session reports query ids}}
+      AND query_start > clock_timestamp() - interval '2 min' AND application_name !~ '^(psql|dbbot)'
+      AND query ~* '^(\s|/[*].*[*]/|-{2}.*\n)*(select|insert|update|delete|with)\M'
+    GROUP BY 1 ORDER BY 2 DESC LIMIT 5) r),
+  'tracked', current_setting('pg_stat_statements.track') <> 'none' AND current_setting('compute_query_id') <> 'off',
+  'uncounted', CASE WHEN EXISTS (SELECT FROM frequent WHERE place IS NULL) THEN (
+    SELECT json_agg(DISTINCT queryid) FROM {{schema of pg_stat_statements}}.pg_stat_statements
+    WHERE CASE WHEN queryid IN (SELECT id FROM frequent WHERE place IS NULL)
+      THEN {{statement of dbbot}} OR NOT {{statement uses data}} END) END,
   'calls', (SELECT json_object_agg(id, calls) FROM frequent WHERE place IS NULL),
   'known_calls', (SELECT array_agg(calls ORDER BY place) FROM frequent WHERE place IS NOT NULL),
   'at', clock_timestamp(),
