@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
@@ -35,6 +36,7 @@ type databaseSetup struct {
 	skipsRehearsals bool
 	skipsStatistics bool
 	roleDecision    roleDecision
+	newHealth       []string // endpoints of the application
 }
 
 type backupSchedule struct{ hour, dailyCount, weeklyCount int }
@@ -261,6 +263,9 @@ func (s *setupRun) missingSettings(d databaseSetup, variablesByDuty map[string]s
 	}
 	if d.MigrateURL == "" && s.needsMigrateRole(d) {
 		lines += "migrate_url: ${" + variablesByDuty["migrate"] + "}\n"
+	}
+	if len(d.newHealth) > 0 {
+		lines += "health: [" + strings.Join(ops.Map(d.newHealth, strconv.Quote), ", ") + "]\n"
 	}
 	if migrations := d.newMigrations; migrations != nil {
 		rehearsal := ", rehearse: rows"

@@ -23,26 +23,18 @@ func (s *setupRun) addHealth(context.Context) error {
 		d = s.findMainDatabase()
 	}
 	if s.Health != "" {
-		return s.addHealthEndpoints(d.Database, s.Health)
+		return s.addHealthEndpoints(d.Database, splitList(s.Health))
 	}
 
-	for {
-		answer, _ := s.prompt.readLine("An endpoint has an address such as https://shop.example.com/api/health.\n" +
-			"The health endpoint of " + d.Name + "'s application (Enter: none)")
-		if answer == "" {
-			return nil
-		}
-
-		err := s.addHealthEndpoints(d.Database, unwrapPastedValue(answer))
-		if err == nil {
-			return nil
-		}
-		terminal.PrintError(s.process.Stderr, err)
+	endpoints := s.askForHealthEndpoints(d.Name)
+	if len(endpoints) == 0 {
+		return nil
 	}
+	return s.addHealthEndpoints(d.Database, endpoints)
 }
 
-func (s *setupRun) addHealthEndpoints(d config.Database, list string) error {
-	return s.writeEdit(editList(s.configText, s.databasePath(d)+".health", d.Health, slices.Concat(d.Health, splitList(list))))
+func (s *setupRun) addHealthEndpoints(d config.Database, endpoints []string) error {
+	return s.writeEdit(editList(s.configText, s.databasePath(d)+".health", d.Health, slices.Concat(d.Health, endpoints)))
 }
 
 // addHeartbeat takes the address from a variable, because it is a secret.
