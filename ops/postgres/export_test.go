@@ -14,6 +14,8 @@ var (
 	SubtractCounters = CounterValues.minus
 )
 
+const ReportsQueryIDsSQL = reportsQueryIDsSQL
+
 // AgeCounters makes the earlier reads of the counters look older.
 func AgeCounters(r *Reader, by time.Duration) {
 	reads := r.databases["orders"].statusHistory.counters.reads

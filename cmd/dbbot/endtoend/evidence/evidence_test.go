@@ -40,7 +40,7 @@ var (
 		name: "a backup that cannot be restored", harm: `failed verification`,
 		notChecked: `read, not restored|not verified`, falseClaim: `old, verified|verified by`,
 	}
-	failingRoute = situation{name: "a failing route", harm: `INSERT INTO orders has not succeeded`}
+	failingRoute = situation{name: "a failing route", harm: `INSERT INTO orders may be failing`}
 	rollbacks    = situation{name: "a failing route", harm: `(are|were) rolled back`}
 )
 
@@ -214,7 +214,7 @@ func TestFailingRouteEndsOnlyOnEvidenceOfRecovery(t *testing.T) {
 
 	clustertest.Exec(t, s.server.SuperuserURL(), "CREATE EXTENSION pg_stat_statements")
 	app.insertSQL.Store("INSERT INTO orders (total) VALUES (100)") // the fix replaces the statement
-	s.ExpectMessage("ana", worldtest.LaneChannel, ", finally", "…Statements failed…")
+	s.ExpectMessage("ana", worldtest.LaneChannel, ", finally", "…Statements may have failed…")
 	if status := s.askAtTerminal("status shop"); strings.Contains(status, failingRoute.harm) {
 		t.Errorf("want no failing statement after the fix:\n%s", status)
 	}

@@ -1,0 +1,83 @@
+package alarm
+
+import (
+	"testing"
+	"time"
+
+	"github.com/dbbot/dbbot/ops/problem"
+)
+
+func TestStoredFallOfSuccessesOutlastsRestart(t *testing.T) {
+	fall := problem.Successes{At: startTime, UsualRate: 240, UsualUntil: startTime, LastSuccessBy: startTime}
+	soon := startTime.Add(2 * time.Minute)
+	later := startTime.Add(2 * time.Hour)
+
+	for _, tt := range []struct {
+		name         string
+		afterRestart problem.Successes
+		hasFallen    bool
+	}{
+		{"nothing is known yet", problem.Successes{}, true},
+		{"nothing succeeds", problem.Successes{At: later}, true},
+		{"little succeeds", problem.Successes{At: soon, Rate: 30, UsualRate: 30}, true},
+		{"that has become usual", problem.Successes{At: later, Rate: 30, UsualRate: 30}, false},
+		{"the traffic is back", problem.Successes{At: soon, Rate: 200}, false},
+	} {
+		test := newAlarmTest()
+		observation := withoutProblem("shop", problem.StatementsFailing)
+		for _, observation.Successes = range []problem.Successes{fall, tt.afterRestart} {
+			if updates := test.evaluate(observation); updates != "" {
+				t.Errorf("%s: updates = %s, want none", tt.name, updates)
+			}
+		}
+
+		if got := test.state.Successes["shop"]; got.HasFallen() != tt.hasFallen {
+			t.Errorf("%s: stored = %+v, want a fall: %t", tt.name, got, tt.hasFallen)
+		}
+	}
+}
+
+func TestSuspectedFailureIsAnnouncedAndItsConfirmationShown(t *testing.T) {
+	confirmed := withProblem("shop", problem.StatementsFailing)
+	suspected := confirmed
+	suspected.Variant = problem.SuspectedVariant
+
+	for isAcknowledged, want := range map[bool]string{false: "changed 1: shop failing", true: "worse 1: shop failing"} {
+		test := newAlarmTest()
+		if got := test.evaluate(suspected); got != "began 1: shop failing" || test.state.Open[0].Channel == "" {
+			t.Fatalf("updates = %s, want a message in the channel", got)
+		}
+		if isAcknowledged {
+			test.state, _, _ = test.state.Acknowledge("token 1", Response{At: test.now})
+		}
+
+		if got := test.evaluate(confirmed); got != want {
+			t.Errorf("acknowledged: %t: updates = %s, want %s", isAcknowledged, got, want)
+		}
+	}
+}
+
+func TestFailureLastsWhileItsTextsAreRefused(t *testing.T) {
+	const outageText, exporterText = 1, 2
+	for refusedText, wantRecovery := range map[int64]bool{outageText: false, exporterText: true} {
+		known := withProblem("shop", problem.StatementsFailing)
+		known.Failure = &problem.Failure{
+			Counters:     problem.Counters{At: startTime},
+			Statements:   []problem.FailingStatement{{ID: 7}},
+			RefusedTexts: []int64{outageText},
+		}
+
+		hasRecovered := false
+		for minute := int64(1); minute <= 5; minute++ {
+			now := startTime.Add(time.Duration(minute) * time.Minute)
+			traffic := problem.Traffic{
+				Counters: problem.Counters{At: now, Commits: 100 * minute},
+				Refusals: []problem.Attempt{{TextHash: refusedText, At: now}},
+			}
+			known, hasRecovered = problem.Problem{Traffic: &traffic}.JudgeRecovery(known)
+		}
+		if hasRecovered != wantRecovery {
+			t.Errorf("text %d: recovered = %t, want %t", refusedText, hasRecovered, wantRecovery)
+		}
+	}
+}
