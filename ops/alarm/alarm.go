@@ -4,6 +4,7 @@
 package alarm
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"time"
@@ -172,7 +173,9 @@ func (i Incident) AffectsCustomers() bool {
 }
 
 func sortByUrgency(alarms []Alarm) {
-	slices.SortStableFunc(alarms, func(a, b Alarm) int { return urgencyRank(a.Kind) - urgencyRank(b.Kind) })
+	slices.SortStableFunc(alarms, func(a, b Alarm) int {
+		return cmp.Or(cmp.Compare(b.Severity(), a.Severity()), urgencyRank(a.Kind)-urgencyRank(b.Kind))
+	})
 }
 
 // FindIncident returns the open incident with this button token.

@@ -331,7 +331,7 @@ func (i Incident) mustNotifyAgain(a Alarm, now time.Time) bool {
 	// A server takes all its databases with it, which should cause only one notification. So at first, alarms of other databases count too.
 	countsAllDatabases := now.Sub(i.NotifiedAt) < groupingWindow
 	isKnown := func(b Alarm) bool {
-		isAsUrgent := urgencyRank(b.Kind) <= urgencyRank(a.Kind)
+		isAsUrgent := urgencyRank(b.Kind) <= urgencyRank(a.Kind) && b.Severity() >= a.Severity()
 		// People believe that a problem is solved if it was over for a while. Customers who are affected again are news.
 		isBack := a.Kind.AffectsCustomers() && b.IsOver && now.Sub(*b.GoodSince) > groupingWindow
 		return isAsUrgent && !isBack && b.isRecent(now) && (countsAllDatabases || b.Database == a.Database)

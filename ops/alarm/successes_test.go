@@ -57,6 +57,17 @@ func TestSuspectedFailureIsAnnouncedAndItsConfirmationShown(t *testing.T) {
 	}
 }
 
+func TestCriticalAlarmComesBeforeSuspectedFailureAndNotifiesAgain(t *testing.T) {
+	suspected := withProblem("shop", problem.StatementsFailing)
+	suspected.Variant = problem.SuspectedVariant
+	confirmed := withProblem("billing", problem.StatementsFailing)
+
+	runSteps(t, map[string][]checkStep{"two databases": {
+		{0, []problem.Problem{suspected}, "began 1: shop failing"},
+		{10, []problem.Problem{suspected, confirmed}, "worse 1: billing failing, shop failing"},
+	}})
+}
+
 func TestFailureLastsWhileItsTextsAreRefused(t *testing.T) {
 	const outageText, exporterText = 1, 2
 	for refusedText, wantRecovery := range map[int64]bool{outageText: false, exporterText: true} {

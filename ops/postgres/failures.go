@@ -43,6 +43,11 @@ type StoppedStatement struct {
 	StatementCheck
 }
 
+// ResemblesRefusal reports whether PostgreSQL now refuses a statement with the same command and table.
+func (s StoppedStatement) ResemblesRefusal() bool {
+	return slices.ContainsFunc(s.NewRefusals.Latest, func(r Refusal) bool { return r.Name == s.Query.Summarize() })
+}
+
 // StatementCheck is what PostgreSQL says about a statement without running it.
 type StatementCheck struct {
 	Query NormalizedSQL // empty if it is no statement of the application

@@ -36,6 +36,7 @@ type Refusal struct {
 	Name      string // "SELECT … FROM users"
 	TextHash  int64  // of the text without its values
 	StartedAt time.Time
+	IsAborted bool // its session is still in a transaction that has failed
 }
 
 // UnmarshalJSON keeps nothing of the text but a name. The text may have wrong quotes, so any word after its first value
@@ -44,6 +45,7 @@ func (r *Refusal) UnmarshalJSON(data []byte) error {
 	var sent struct {
 		Query     NormalizedSQL `json:"query"`
 		StartedAt time.Time     `json:"started"`
+		IsAborted bool          `json:"aborted"`
 	}
 	if err := json.Unmarshal(data, &sent); err != nil {
 		return err
@@ -51,7 +53,12 @@ func (r *Refusal) UnmarshalJSON(data []byte) error {
 
 	hash := fnv.New64a()
 	hash.Write([]byte(sent.Query))
-	*r = Refusal{Name: nameRefusedStatement(sent.Query), TextHash: int64(hash.Sum64()), StartedAt: sent.StartedAt}
+	*r = Refusal{
+		Name:      nameRefusedStatement(sent.Query),
+		TextHash:  int64(hash.Sum64()),
+		StartedAt: sent.StartedAt,
+		IsAborted: sent.IsAborted,
+	}
 	return nil
 }
 

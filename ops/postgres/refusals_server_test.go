@@ -141,6 +141,32 @@ func TestStatusSeesForgottenMigration(t *testing.T) {
 	})
 }
 
+func TestStatusSeesSessionsThatStayInAbortedTransactions(t *testing.T) {
+	testkit.SkipIfShort(t)
+	pgtest.ForEachVersion(t, func(t *testing.T, server *privateserver.Cluster) {
+		const sql = "SELECT id FROM members WHERE team = $1"
+		app := newRouteApp(t, server, routeIncident{}).openPool()
+		var status postgres.Status
+		for range 4 {
+			status, _ = app.sendMinute(sql)
+		}
+
+		for _, session := range app.sessions {
+			if _, err := session.Exec(t.Context(), "BEGIN; SELECT 1 / 0"); err == nil {
+				t.Fatal("the transaction has not failed")
+			}
+		}
+		for range 3 {
+			status, _ = app.sendMinute(sql)
+		}
+
+		finding := checks.CheckFailures(status.Failures, status.Thresholds)
+		if finding.Severity != ops.Critical || !strings.Contains(finding.Fix.String(), "aborted transaction") {
+			t.Errorf("finding = %+v, want a critical one about the aborted transaction", finding)
+		}
+	})
+}
+
 func TestSuccessesAreOnlyStatementsThatUseData(t *testing.T) {
 	testkit.SkipIfShort(t)
 	pgtest.ForEachVersion(t, func(t *testing.T, server *privateserver.Cluster) {

@@ -79,7 +79,7 @@ func describeFailingStatements(failures postgres.Failures, limits postgres.Thres
 		}
 	case statement.NewRefusals.ReadCount > 0:
 		facts = append(facts, "PostgreSQL now refuses statements such as "+NameRefusal(statement.NewRefusals)+".")
-		f.Fix = ops.Words("If a release has gone live, check that its migrations have run. " + askForError)
+		f.Fix = ops.Words(adviseOnRefusal(statement.NewRefusals.Latest[0]) + " " + askForError)
 	case failures.Transactions.IsUnusual(limits):
 		facts = append(facts, describeRollbacks(failures.Transactions)+".")
 	default:
@@ -91,6 +91,13 @@ func describeFailingStatements(failures postgres.Failures, limits postgres.Thres
 	}
 	f.Why = strings.Join(facts, " ")
 	return f
+}
+
+func adviseOnRefusal(refusal postgres.Refusal) string {
+	if refusal.IsAborted {
+		return "Its session is in an aborted transaction, so all its statements fail until ROLLBACK or a restart."
+	}
+	return "If a release has gone live, check that its migrations have run."
 }
 
 const maxStatementNameRunes = 60

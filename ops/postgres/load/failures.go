@@ -122,7 +122,11 @@ func (m *Meter) checkSuspects(
 			named = slices.Insert(named, 0, suspect)
 			break
 		}
-		if suspect.Query != "" {
+
+		switch {
+		case suspect.ResemblesRefusal():
+			named = slices.Insert(named, 0, suspect)
+		case suspect.Query != "":
 			named = append(named, suspect)
 		}
 	}

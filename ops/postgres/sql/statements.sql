@@ -52,7 +52,7 @@ SELECT json_build_object(
       AND query_start IS NOT NULL AND NOT {{session of dbbot}}
     ORDER BY query_start DESC LIMIT 100) a),
   'refusals', (SELECT json_agg(r) FROM (
-    SELECT left(query, 1000) AS query, max(query_start) AS started
+    SELECT left(query, 1000) AS query, max(query_start) AS started, bool_and(state LIKE '%(aborted)') AS aborted
     FROM pg_stat_activity a
     WHERE datname = current_database() AND state LIKE 'idle%' AND query_id IS NULL AND {{session reports query ids}}
       AND query_start > clock_timestamp() - interval '2 min' AND application_name !~ '^(psql|dbbot)'
