@@ -15,7 +15,8 @@ import (
 // reportsQueryIDsSQL is the condition that every successful statement of the session a has an id in pg_stat_activity.
 // Before the minor releases of November 2024, statements with parameters could lack it.
 const reportsQueryIDsSQL = `(current_setting('compute_query_id') <> 'off'
-      AND NOT current_setting('server_version_num')::int <@ '{[0,140014), [150000,150009), [160000,160005), [170000,170001)}'::int4multirange
+      AND NOT current_setting('server_version_num')::int
+        <@ '{[0,140014), [150000,150009), [160000,160005), [170000,170001)}'::int4multirange
       AND NOT EXISTS (SELECT FROM pg_db_role_setting s, unnest(s.setconfig) setting
         WHERE s.setrole IN (0, a.usesysid) AND s.setdatabase IN (0, a.datid)
           AND setting ~* '^compute_query_id=(off|false|no|0)$'))`
