@@ -17,7 +17,7 @@ const refusalsSource = "refusals"
 // findings have no rule of their own. all says which topics could not be read.
 func (t Tools) observeFailingStatements(s postgres.Status, findings, all []ops.Finding) problem.Problem {
 	stopping := ops.Filter(findings, func(f ops.Finding) bool {
-		return f.Severity == ops.Critical && f.StopsCustomers || f.Topic == checks.FailingStatementsTopic
+		return (f.Severity == ops.Critical && f.StopsCustomers) || f.Topic == checks.FailingStatementsTopic
 	})
 	if len(stopping) == 0 {
 		observation := observeTraffic(s, problem.StatementsFailing, checks.FailingStatementsTopic)

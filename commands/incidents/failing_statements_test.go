@@ -55,7 +55,8 @@ func TestWarningAboutRefusalsEndsOnlyInProcessWithHistory(t *testing.T) {
 	}
 
 	for lacksHistory, want := range map[bool]int{true: 1, false: 0} {
-		if open := problem.Recheck(stored, observe(postgres.Failures{LacksRefusalHistory: lacksHistory})); len(open) != want {
+		open := problem.Recheck(stored, observe(postgres.Failures{LacksRefusalHistory: lacksHistory}))
+		if len(open) != want {
 			t.Errorf("lacks history: %t: %d problems stay open, want %d", lacksHistory, len(open), want)
 		}
 	}

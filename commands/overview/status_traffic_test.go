@@ -42,14 +42,20 @@ func TestTrafficLineHasSuccessesAndHeadlineSaysIfTheyHaveFallen(t *testing.T) {
 		line, title string
 	}{
 		{problem.Successes{At: now, Rate: 0.6}, "1 successful statement a minute", "healthy"},
-		{problem.Successes{At: now, Rate: 1236, UsualRate: 980}, "1,236 successful statements a minute, 980 before", "healthy"},
+		{
+			problem.Successes{At: now, Rate: 1236, UsualRate: 980},
+			"1,236 successful statements a minute, 980 before",
+			"healthy",
+		},
 		{
 			problem.Successes{At: now, UsualRate: 240, UsualUntil: fellAt, LastSuccessBy: fellAt},
-			"0 successful statements a minute, 240 until 14:05 UTC", "No statement has succeeded on shop00 since 14:05 UTC",
+			"0 successful statements a minute, 240 until 14:05 UTC",
+			"No statement has succeeded on shop00 since 14:05 UTC",
 		},
 		{
 			problem.Successes{At: now, Rate: 30, UsualRate: 240, UsualUntil: fellAt.AddDate(0, 0, -1)},
-			"30 successful statements a minute, 240 until 2026-11-21 14:05 UTC", "Far fewer statements have succeeded",
+			"30 successful statements a minute, 240 until 2026-11-21 14:05 UTC",
+			"Far fewer statements have succeeded",
 		},
 		{problem.Successes{At: now.Add(-time.Hour), UsualRate: 240, UsualUntil: fellAt}, "6,003 transactions", "healthy"},
 	} {

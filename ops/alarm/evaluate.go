@@ -196,20 +196,6 @@ func (e *evaluator) updateAlarm(open *openAlarm, observation problem.Problem) {
 	}
 }
 
-// showNewSeverity changes the message at once. People who have silenced a warning are told if it becomes critical.
-func (e *evaluator) showNewSeverity(open *openAlarm, observation problem.Problem) {
-	if observation.Severity() == open.Severity() {
-		return
-	}
-	e.markIncidentChanged(open.incident.ID)
-
-	isSilenced := open.incident.AcknowledgedBy != nil || open.incident.isSnoozed(e.now)
-	if isSilenced && observation.Severity() > open.Severity() {
-		open.incident.restartNotifications(e.now)
-		e.updateKinds[open.incident.ID] = IncidentWorsened
-	}
-}
-
 // raiseAlarmIfDue raises an alarm if the problem has lasted for long enough. Otherwise it remembers the problem for the next check.
 func (e *evaluator) raiseAlarmIfDue(observation problem.Problem) {
 	a := Alarm{Problem: observation, FirstSeenAt: e.now, LastSeenAt: e.now, WatchedAt: e.now}

@@ -69,7 +69,8 @@ func TestCriticalAlarmComesBeforeSuspectedFailureAndNotifiesAgain(t *testing.T) 
 }
 
 func TestFailureLastsWhileItsTextsAreRefused(t *testing.T) {
-	const outageText, exporterText = 1, 2
+	const outageText = 1
+	const exporterText = 2
 	for refusedText, wantRecovery := range map[int64]bool{outageText: false, exporterText: true} {
 		known := withProblem("shop", problem.StatementsFailing)
 		known.Failure = &problem.Failure{

@@ -64,17 +64,20 @@ var routeIncidents = []routeIncident{
 		name: "broken trigger", route: "INSERT INTO members (team) VALUES (1)",
 		accident: "CREATE TRIGGER welcome AFTER INSERT ON members FOR EACH ROW EXECUTE FUNCTION welcome()",
 		severity: ops.Warning,
-		want:     "INTO members may be failing. It has not succeeded since .* UTC, after request #12.*about 15 times a minute.*log",
+		want: "INSERT INTO members may be failing. It has not succeeded since .* UTC, after request #12.*" +
+			"about 15 times a minute.*log",
 	},
 	{
 		name: "missing enum value", route: "UPDATE members SET delivery = 'post'",
 		accident: "SELECT", newRoute: "UPDATE members SET delivery = 'courier'",
-		severity: ops.Warning, want: "UPDATE members may be failing. It has not succeeded",
+		severity: ops.Warning,
+		want:     "UPDATE members may be failing. It has not succeeded",
 	},
 	{
 		name: "cached plan", route: "SELECT * FROM members", staysCached: true,
 		accident: "ALTER TABLE members ADD note text",
-		severity: ops.Warning, want: "SELECT … FROM members may be failing. It has not succeeded.*keeps sending",
+		severity: ops.Warning,
+		want:     "SELECT … FROM members may be failing. It has not succeeded.*keeps sending",
 	},
 }
 

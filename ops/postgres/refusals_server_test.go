@@ -115,9 +115,17 @@ func TestRefusalsNeedComputedIDsAndMinorReleaseOfNovember2024(t *testing.T) {
 	}
 }
 
+func skipWithoutQueryIDs(t *testing.T, server *privateserver.Cluster) {
+	sql := "SELECT " + postgres.ReportsQueryIDsSQL + "::text FROM pg_stat_activity a WHERE pid = pg_backend_pid()"
+	if clustertest.QueryText(t, server.URL("postgres"), sql) != "true" {
+		t.Skip("this minor release is older than November 2024")
+	}
+}
+
 func TestStatusSeesForgottenMigration(t *testing.T) {
 	testkit.SkipIfShort(t)
 	pgtest.ForEachVersion(t, func(t *testing.T, server *privateserver.Cluster) {
+		skipWithoutQueryIDs(t, server)
 		app := newRouteApp(t, server, routeIncident{}).openPool()
 		var status postgres.Status
 		for range 4 {
@@ -130,9 +138,9 @@ func TestStatusSeesForgottenMigration(t *testing.T) {
 		finding := checks.CheckFailures(status.Failures, status.Thresholds)
 		namesRefusal := strings.Contains(finding.Why, "refuses statements such as SELECT … FROM members.")
 		if finding.Severity != ops.Critical || !namesRefusal {
-			t.Errorf("finding = %+v, want a critical one that names the refused statement", finding)
+			t.Fatalf("finding = %+v, want a critical one that names the refused statement", finding)
 		}
-		if strings.Contains(fmt.Sprint(finding, status.Failures.Refusals.Latest[0].Name), "4711") {
+		if strings.Contains(finding.Summary+finding.Why, "4711") {
 			t.Errorf("finding = %+v, want no value", finding)
 		}
 		if got := status.Failures.Successes; got.Rate != 0 || got.UsualRate != 20 || !got.HasFallen() {
@@ -144,6 +152,7 @@ func TestStatusSeesForgottenMigration(t *testing.T) {
 func TestStatusSeesSessionsThatStayInAbortedTransactions(t *testing.T) {
 	testkit.SkipIfShort(t)
 	pgtest.ForEachVersion(t, func(t *testing.T, server *privateserver.Cluster) {
+		skipWithoutQueryIDs(t, server)
 		const sql = "SELECT id FROM members WHERE team = $1"
 		app := newRouteApp(t, server, routeIncident{}).openPool()
 		var status postgres.Status

@@ -67,7 +67,8 @@ func TestRefusalsRaiseAlarmOnlyIfTheyBeginWhenStatementStops(t *testing.T) {
 }
 
 func TestRefusalsRaiseAlarmOnlyAfterTenMissingCalls(t *testing.T) {
-	if got, want := judgeRefusals("....xxxx", 3), "......WA"; got != want {
+	const want = "......WA"
+	if got := judgeRefusals("....xxxx", 3); got != want {
 		t.Errorf("checks = %s, want %s", got, want)
 	}
 }

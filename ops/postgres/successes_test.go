@@ -14,7 +14,8 @@ const statisticsReset = -1
 
 // findSuccesses returns what the check after these minutes knows. Pings go on all the time.
 func findSuccesses(callsByMinute []int64, change func(*postgres.Statements)) problem.Successes {
-	const routeID, pingID = 1, 2
+	const routeID = 1
+	const pingID = 2
 	fillChanges := postgres.NewStatusHistory()
 	var status postgres.Status
 	var total int64

@@ -17,10 +17,12 @@ func (s *setupRun) listHealthRows(d *databaseSetup) []summaryRow {
 	if len(d.newHealth) > 0 {
 		text = ops.RedactedExcerpt(strings.Join(d.newHealth, ", "))
 	}
-	return []summaryRow{{"Health", text, func() error {
+
+	changeEndpoints := func() error {
 		d.newHealth = s.askForHealthEndpoints(d.Name)
 		return nil
-	}}}
+	}
+	return []summaryRow{{"Health", text, changeEndpoints}}
 }
 
 func (s *setupRun) askForHealthEndpoints(database string) []string {
@@ -30,7 +32,7 @@ func (s *setupRun) askForHealthEndpoints(database string) []string {
 	answer := s.prompt.askUntilValid(question, func(answer string) string {
 		for _, endpoint := range splitList(unwrapPastedValue(answer)) {
 			address, err := url.Parse(endpoint)
-			if err != nil || address.Host == "" || address.Scheme != "https" && address.Scheme != "http" {
+			if err != nil || address.Host == "" || (address.Scheme != "https" && address.Scheme != "http") {
 				return "Begin the address with https:// or http://. For no endpoint, only press Enter."
 			}
 		}
