@@ -8,9 +8,9 @@ import (
 )
 
 // usesDataSQL is the condition for statements in pg_stat_statements that name a table, or call a function that may use
-// one. Pings such as SELECT 1 and SELECT now() do neither.
+// one. Pings such as SELECT 1 and SELECT now() do neither. The search for a function is slow, so it has a limit.
 const usesDataSQL = `(query ~* '\m(from|into|update|call)\M'
-    OR query ~* '\m(?!(now|version|cast|select|set_config)\M|current_|pg_)\w+"?[(]')`
+    OR left(query, 300) ~* '\m(?!(now|version|cast|select|set_config)\M|current_|pg_)\w+"?[(]')`
 
 // maxUsualPeriods is the number of periods whose median is the usual rate. So a short batch does not change it.
 const maxUsualPeriods = 15
