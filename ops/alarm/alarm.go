@@ -4,6 +4,7 @@
 package alarm
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"time"
@@ -68,6 +69,8 @@ type State struct {
 	CheckedAt      time.Time    `json:"Looked,omitzero"` // time of the last check of all databases
 	ReadAt         time.Time    `json:"-"`               // when dbbot read this state, by the clock of the state database
 	LastRequestAt  time.Time    `json:"-"`               // when a request was last made or ended, by the same clock
+
+	Successes map[string]problem.Successes `json:",omitempty"` // by database
 }
 
 // MaxCheckAge is how old the last complete check may be. There is one every minute.
@@ -170,7 +173,9 @@ func (i Incident) AffectsCustomers() bool {
 }
 
 func sortByUrgency(alarms []Alarm) {
-	slices.SortStableFunc(alarms, func(a, b Alarm) int { return urgencyRank(a.Kind) - urgencyRank(b.Kind) })
+	slices.SortStableFunc(alarms, func(a, b Alarm) int {
+		return cmp.Or(cmp.Compare(b.Severity(), a.Severity()), urgencyRank(a.Kind)-urgencyRank(b.Kind))
+	})
 }
 
 // FindIncident returns the open incident with this button token.

@@ -76,6 +76,7 @@ func (state State) Evaluate(result CheckResult, now time.Time) Evaluation {
 		s.CheckedAt = now
 	}
 	observations := slices.Concat(result.Observations, s.recordTaskResults())
+	s.recordSuccesses()
 	s.endUnwatchedAlarmsAndForgetOld()
 	for _, observation := range observations {
 		if !result.IsWatched(observation.Database, observation.Kind) {
@@ -171,6 +172,7 @@ func (e *evaluator) updateAlarm(open *openAlarm, observation problem.Problem) {
 		if open.GoodSince != nil {
 			e.markIncidentChanged(open.incident.ID) // the message says that the problem has disappeared
 		}
+		e.showNewSeverity(open, observation)
 		e.notifyOfFurtherLoss(open, observation)
 		observation.Since = open.Since
 		open.Problem, open.LastSeenAt, open.GoodSince = observation, e.now, nil
@@ -315,7 +317,7 @@ func (i Incident) mustNotifyAgain(a Alarm, now time.Time) bool {
 	// A server takes all its databases with it, which should cause only one notification. So at first, alarms of other databases count too.
 	countsAllDatabases := now.Sub(i.NotifiedAt) < groupingWindow
 	isKnown := func(b Alarm) bool {
-		isAsUrgent := urgencyRank(b.Kind) <= urgencyRank(a.Kind)
+		isAsUrgent := urgencyRank(b.Kind) <= urgencyRank(a.Kind) && b.Severity() >= a.Severity()
 		// People believe that a problem is solved if it was over for a while. Customers who are affected again are news.
 		isBack := a.Kind.AffectsCustomers() && b.IsOver && now.Sub(*b.GoodSince) > groupingWindow
 		return isAsUrgent && !isBack && b.isRecent(now) && (countsAllDatabases || b.Database == a.Database)
