@@ -34,6 +34,14 @@ func TestBackupProblemsRaiseStatusSeverity(t *testing.T) {
 			func(*FakeBackupStore) {}, "OK",
 			"Backups: OK, latest verified backup: orders-20261123-030000-7f3a, taken 6 h ago, verified by restoring it", "backup 6 h old, verified",
 		},
+		"omitted rows": {
+			func(f *FakeBackupStore) {
+				f.Contents.Backups[0].WithoutRows = backup.OmittedTables{{Name: "public.logs"}}
+			},
+			"OK",
+			"without the rows of logs",
+			"backup 6 h old, without the rows of logs, verified",
+		},
 		"newest backup failed verification": {
 			func(f *FakeBackupStore) {
 				f.Contents.Backups[0].LastVerification = VerificationDaysAgo(0, "It is cut.")

@@ -228,13 +228,21 @@ func (d DatabaseStatus) describeBackup() string {
 		return "the first " + d.backups.DescribeFirstBackup()
 	case health.Latest == nil:
 		return "none verified"
-	case !health.IsLatestVerified():
-		return d.describeBackupAge() + " old, not verified"
-	case health.Latest.IsOnlyRead():
-		state := d.describeBackupAge() + " old, " + backups.OnlyReadText
-		return answer.JoinNonEmpty("; ", state, d.backups.DescribeLastTestRestore())
 	}
-	return d.describeBackupAge() + " old, verified"
+	return d.describeLatestBackup()
+}
+
+func (d DatabaseStatus) describeLatestBackup() string {
+	health := d.backups.JudgeHealth()
+	age := d.describeBackupAge() + " old" + health.Latest.WithoutRows.FormatSuffix()
+
+	switch {
+	case !health.IsLatestVerified():
+		return age + ", not verified"
+	case health.Latest.IsOnlyRead():
+		return answer.JoinNonEmpty("; ", age+", "+backups.OnlyReadText, d.backups.DescribeLastTestRestore())
+	}
+	return age + ", verified"
 }
 
 func (d DatabaseStatus) describeBackupInSentence() string {
