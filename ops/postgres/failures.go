@@ -81,7 +81,7 @@ func (f Failures) FindBeginning() time.Time {
 	if len(f.Statements) > 0 {
 		return f.Statements[0].NoticedAt
 	}
-	if f.Refusals.AreFrequent() {
+	if f.Refusals.AreFrequent() && f.Transactions.Since.IsZero() {
 		return f.Refusals.Since
 	}
 	return f.Transactions.Since

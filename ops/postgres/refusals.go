@@ -77,7 +77,7 @@ func nameRefusedStatement(query NormalizedSQL) string {
 type Refusals struct {
 	Latest    []Refusal // one for each text, the newest first
 	ReadCount int       // how many of the last reads have seen one
-	Since     time.Time // of the first of these reads
+	Since     time.Time // of the first read with one of these texts, which may be long ago
 }
 
 // AreFrequent reports whether the refusals are more than a mistake of a moment.
@@ -92,6 +92,7 @@ type refusalHistory struct {
 
 type refusedText struct {
 	firstRead, lastRead int
+	firstSeenAt         time.Time
 	lastSeenAt          time.Time
 	hasStoppedStatement bool
 }
@@ -105,7 +106,7 @@ func (rh *refusalHistory) record(refusals []Refusal, previousReadAt, now time.Ti
 	for _, refusal := range refusals {
 		text, isKnown := rh.texts[refusal.TextHash]
 		if !isKnown {
-			text = &refusedText{firstRead: rh.readCount}
+			text = &refusedText{firstRead: rh.readCount, firstSeenAt: now}
 			rh.texts[refusal.TextHash] = text
 		}
 		text.lastRead = rh.readCount
@@ -160,6 +161,12 @@ func (rh *refusalHistory) findMatching(isWanted func(Refusal) bool) (found Refus
 			if !slices.ContainsFunc(found.Latest, func(r Refusal) bool { return r.TextHash == refusal.TextHash }) {
 				found.Latest = append(found.Latest, refusal)
 			}
+		}
+	}
+
+	for _, refusal := range found.Latest {
+		if text, isKnown := rh.texts[refusal.TextHash]; isKnown && text.firstSeenAt.Before(found.Since) {
+			found.Since = text.firstSeenAt
 		}
 	}
 	return found

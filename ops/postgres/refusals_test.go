@@ -73,6 +73,21 @@ func TestRefusalsRaiseAlarmOnlyAfterTenMissingCalls(t *testing.T) {
 	}
 }
 
+func TestLastingRefusalsKeepTheirBeginning(t *testing.T) {
+	fillChanges := postgres.NewStatusHistory()
+	var status postgres.Status
+	for minute := range int64(20) {
+		now := time.Unix(60*minute, 0)
+		refusals := []postgres.Refusal{{TextHash: 1, StartedAt: now}}
+		status.Statements.Value = postgres.Statements{Refusals: refusals, ReadAt: now}
+		fillChanges(&status, now)
+	}
+
+	if got := status.Failures.FindBeginning(); got.Unix() != 0 {
+		t.Errorf("beginning = %s, want the first read, so that no later migration gets the blame", got)
+	}
+}
+
 func decodeRefusal(t *testing.T, sql string) (refusal postgres.Refusal) {
 	t.Helper()
 	sent, err := json.Marshal(map[string]string{"query": sql})
