@@ -26,7 +26,7 @@ func TestBackupWithoutRowsDoesNotCountForTheirTable(t *testing.T) {
 		omitted backup.OmittedTable
 		want    string
 	}{
-		"its table":     {harmless, required, orders, "first takes a complete backup. The latest backup leaves out"},
+		"its table":     {harmless, required, orders, "rows of orders. So dbbot first takes a complete backup."},
 		"a partition":   {harmless, required, partition, "leaves out the rows of orders_1"},
 		"another table": {harmless, required, backup.OmittedTable{Name: "public.logs"}, ""},
 		"not required":  {harmless, policy.Rule{}, orders, ""},

@@ -183,7 +183,7 @@ func (b backupRequirement) announceBackup() string {
 		return "dbbot first takes a backup, which will probably be " + backups.OnlyReadText + "."
 	}
 	if len(b.lackedTables) > 0 {
-		return "dbbot first takes a complete backup. " + b.describeLackedRows()
+		return b.describeLackedRows() + " So dbbot first takes a complete backup."
 	}
 	return "dbbot first takes a backup."
 }

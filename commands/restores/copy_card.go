@@ -93,6 +93,11 @@ func (t Tools) addLosses(ctx context.Context, compared *copyComparison, database
 	compared.missing = missing
 	compared.isCompared = true
 	compared.rowCounts.DroppedTables = nil // the losses have them
+	compared.rowCounts.MissingTables = ops.Filter(compared.rowCounts.MissingTables, func(name string) bool {
+		return !slices.ContainsFunc(missing.Renamed, func(rename tablerows.Rename) bool {
+			return command.FormatQuotedName(rename.New) == command.FormatQuotedName(name)
+		})
+	})
 }
 
 // compareWithBackup compares the numbers of rows. It omits the changes that a partial copy cannot undo.
@@ -150,6 +155,11 @@ func (c copyComparison) describeTables() []answer.Text {
 	}
 
 	lines = append(lines, c.missing.DescribeTables()...)
+	for _, rename := range c.missing.Renamed {
+		lines = append(lines, answer.Textf("%v is now called %v.",
+			answer.LiteralName(command.FormatQuotedName(rename.Old)),
+			answer.LiteralName(command.FormatQuotedName(rename.New))))
+	}
 	if tables := ops.Map(c.missing.DroppedTables, command.FormatQuotedName); len(tables) > 0 && !c.missing.IsReset {
 		const text = "Only the copy has the %s %v. Rows can return after a migration has created %s again."
 		lines = append(lines, answer.Textf(text, ops.Plural(len(tables), "table", "tables"),
@@ -213,7 +223,8 @@ func (c copyComparison) isUnchanged() bool {
 
 // hasNoLostRows is false if dbbot could not compare the copy, or if it lacks the rows of some tables.
 func (c copyComparison) hasNoLostRows() bool {
-	isComplete := c.isCompared && !c.missing.isPartial
+	hasShrunk := func(table tablerows.UncomparedTable) bool { return table.FewerRows > 0 }
+	isComplete := c.isCompared && !c.missing.isPartial && !slices.ContainsFunc(c.missing.Uncompared, hasShrunk)
 	return isComplete && !c.missing.HasLostRows() && !c.missing.IsReset && len(c.missing.DroppedTables) == 0
 }
 
@@ -230,6 +241,9 @@ func (c copyComparison) describeNoLoss() answer.Text {
 	names = append(names, ops.Map(c.missing.withoutRows.ListNames(), command.FormatQuotedName)...)
 	if len(names) > 0 {
 		text = answer.Textf("%v, but dbbot could not compare %v", text, answer.LiteralNames(names))
+	}
+	if !c.isUnchanged() {
+		return answer.Textf("%v. Look at the differences before you try older data.", text)
 	}
 	return answer.Textf("%v. If rows are lost, that happened earlier.", text)
 }

@@ -105,6 +105,28 @@ func TestOlderBackupIsGreenOnlyIfAllValuesAreEqual(t *testing.T) {
 	}
 }
 
+func TestCardPointsToOlderDataOnlyIfTheCopyCannotHelp(t *testing.T) {
+	shrunk := []tablerows.UncomparedTable{{Table: "public.log", Reason: "it has no primary key", FewerRows: 5}}
+	renamed := []tablerows.Rename{{Old: "public.coupons", New: "public.vouchers"}}
+
+	for _, tt := range []struct {
+		differences    fakeDifferences
+		want, unwanted string
+	}{
+		{fakeDifferences{}, "that happened earlier", "Look at the differences"},
+		{withDifferingTables(newChangedTable("carts", 1)), "Look at the differences", "that happened earlier"},
+		{fakeDifferences{valuesErr: ops.ErrUnavailable}, "Look at the differences", "that happened earlier"},
+		{fakeDifferences{losses: tablerows.Losses{Uncompared: shrunk}}, "log has 5 rows fewer", "No row of this"},
+		{fakeDifferences{losses: tablerows.Losses{Renamed: renamed}}, "coupons is now called vouchers", "not in the"},
+	} {
+		_, card := createComparedCopy(t, tt.differences)
+		text := strings.Join(strings.Fields(card.FormatText()), " ")
+		if !strings.Contains(text, tt.want) || strings.Contains(text, tt.unwanted) {
+			t.Errorf("want %q and no %q in:\n%s", tt.want, tt.unwanted, text)
+		}
+	}
+}
+
 func TestButtonsReachEveryChangedColumnOfEveryTable(t *testing.T) {
 	var tables []tablerows.DifferingTable
 	for i := range 23 {

@@ -66,6 +66,9 @@ func (d differencesView) addOverview(short *answer.View, entries []differenceEnt
 	switch {
 	case count > 0:
 		short.Title = ops.FormatCount(count, "table") + ops.Plural(count, " differs", " differ") + " from the copy"
+		if others := len(entries) - count; others > 0 {
+			short.Title += fmt.Sprintf(", and %d more %s not compared", others, ops.Plural(others, "was", "were"))
+		}
 	case len(entries) > 0 || len(d.describeGaps()) > 0:
 		short.Title = "dbbot found no difference in what it could compare"
 	default:
@@ -139,6 +142,10 @@ func formatTableHeading(quoted string) answer.Span {
 
 func describeDifferingTable(table tablerows.DifferingTable) answer.Text {
 	var parts []answer.Text
+	if table.RenamedFrom != "" {
+		oldName := answer.LiteralName(command.FormatQuotedName(table.RenamedFrom))
+		parts = append(parts, answer.Textf("The copy calls it %v.", oldName))
+	}
 	if table.MissingRows > 0 {
 		parts = append(parts, answer.Textf("%s.", formatMissingRows(table)))
 	}

@@ -35,7 +35,7 @@ func (r rowChangePlan) outcomeView(request approval.Request, result *tablerows.C
 	}
 	switch {
 	case r.SQL == "":
-		describeRestoredRows(&view, result)
+		describeRestoredRows(&view, result, r.Columns)
 		kept.Buttons[0] = requests.UndoButton(request, "Undo")
 	case result != nil:
 		describeChangedRows(&view, statements, *result)
@@ -100,7 +100,8 @@ func describeChangedRows(view *answer.View, statements []script.Statement, resul
 	view.Short.Title = formatRowChange(verb.past, rows, verb.preposition, own.Table, result.Rows-own.Rows)
 }
 
-func describeRestoredRows(view *answer.View, result *tablerows.ChangeResult) {
+// describeRestoredRows takes no columns if whole rows have returned.
+func describeRestoredRows(view *answer.View, result *tablerows.ChangeResult, columns []string) {
 	view.Title, view.Short.Title = "Rows restored", "Restored the rows"
 	view.Lead = answer.PlainText("The rows are restored.")
 	if result == nil {
@@ -110,6 +111,9 @@ func describeRestoredRows(view *answer.View, result *tablerows.ChangeResult) {
 	rows := answer.FormatGroupedCount(result.Rows, "row")
 	view.Lead = answer.PlainText(rows + ops.Plural(int(result.Rows), " is", " are") + " restored.")
 	view.Short.Title = "Restored " + rows
+	if len(columns) > 0 {
+		view.Short.Title = "Restored " + answer.JoinFewNames(columns) + " in " + rows
+	}
 	switch {
 	case result.RemovedRows > 0 && result.RemovedRows == tablerows.SumChangedRows(result.Tables):
 		view.Short.Title = "Removed " + answer.FormatGroupedCount(result.RemovedRows, "row") + " from " + formatTablesInTitle(namesOfTables(result.Tables))

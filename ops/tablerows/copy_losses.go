@@ -32,6 +32,8 @@ type Losses struct {
 	Differing      []DifferingTable
 	ComparedTables int // including those that were dropped or could not be compared
 
+	Renamed []Rename // tables
+
 	IsReset   bool // most tables were dropped, or created again without their rows
 	IsEmptied bool // most tables have lost nearly all rows
 }
@@ -75,6 +77,9 @@ func (c CopyConnection) FindLosses(scope Scope) func(context.Context, *pgx.Conn)
 		}
 
 		for _, pair := range compared.pairs {
+			if pair.RenamedFrom != "" {
+				losses.Renamed = append(losses.Renamed, Rename{Old: pair.RenamedFrom, New: pair.Table})
+			}
 			for _, column := range pair.DroppedColumns {
 				losses.DroppedColumns = append(losses.DroppedColumns, pair.Table+"."+column.Name)
 			}
