@@ -54,7 +54,7 @@ func (b *backupRun) omitRows(ctx context.Context) (err error) {
 	b.omission.ApplyTo(&b.manifest.Contents)
 	b.manifest.WithoutRows = b.omission.Tables
 	b.manifest.WithoutRowsWarnings = b.omission.Warnings
-	if b.manifest.OmitsRows() {
+	if len(b.omission.Tables) > 0 { // a method would copy the manifest, while another goroutine writes to it
 		b.manifest.Format = backup.ManifestFormatWithoutRows
 	}
 	return err
