@@ -16,6 +16,7 @@ var disasters = []struct {
 	cause   func(d *drill)
 }{
 	{"deleted_rows", "Rows were deleted", deleteUsers},
+	{"overwritten_column", "A column was overwritten", overwritePhones},
 	{"dropped_column", "A migration dropped a column", dropPhoneColumn},
 	{"reset", "The database was reset", resetLikePrisma},
 	{"lost_server", "The server or project is lost", loseServer},
@@ -61,6 +62,13 @@ func deleteUsers(d *drill) {
 	const deleteSQL = "DELETE FROM {users} WHERE email IN ('2@example.com', '3@example.com')"
 	clustertest.Exec(d.T, d.app.signUpURL(), d.app.fillInNames(deleteSQL))
 	d.app.signUp(d.T)
+}
+
+// overwritePhones also makes an intended edit in another table.
+func overwritePhones(d *drill) {
+	clustertest.Exec(d.T, d.app.server.OwnerURL(),
+		"UPDATE customers SET phone = '0'",
+		"UPDATE payouts SET account = 'DE89'")
 }
 
 // dropPhoneColumn leaves the migration that adds the column again, for the manual's steps.
