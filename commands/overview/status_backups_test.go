@@ -18,6 +18,23 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/tasktest"
 )
 
+func TestStatusNamesTheRowsThatTheLatestBackupLeavesOut(t *testing.T) {
+	store := &FakeBackupStore{Contents: NightlyBackups()}
+	store.Contents.Backups[0].WithoutRows = backup.OmittedTables{{Name: "public.logs"}}
+
+	tools := StatusTools(t)
+	tools.Targets = ShopTargets[:1]
+	tools.SetStatus(FakeStatus{"orders": HealthyStatus(Orders)})
+	tools.Databases = DatabasesWithBackups("orders")
+	tools.BackupReader = store
+	tools.Requests = SingleRequestStore{}
+
+	const want = "backup 6 h old, without the rows of logs, verified"
+	if text := AskAsText(t, AllCommands(tools), "status"); !strings.Contains(text, want) {
+		t.Errorf("want %q in:\n%s", want, text)
+	}
+}
+
 // Backups appear in a database's full status and in its line, and they affect the severity.
 func TestBackupProblemsRaiseStatusSeverity(t *testing.T) {
 	tools := StatusTools(t)
@@ -33,14 +50,6 @@ func TestBackupProblemsRaiseStatusSeverity(t *testing.T) {
 		"no problem": {
 			func(*FakeBackupStore) {}, "OK",
 			"Backups: OK, latest verified backup: orders-20261123-030000-7f3a, taken 6 h ago, verified by restoring it", "backup 6 h old, verified",
-		},
-		"omitted rows": {
-			func(f *FakeBackupStore) {
-				f.Contents.Backups[0].WithoutRows = backup.OmittedTables{{Name: "public.logs"}}
-			},
-			"OK",
-			"without the rows of logs",
-			"backup 6 h old, without the rows of logs, verified",
 		},
 		"newest backup failed verification": {
 			func(f *FakeBackupStore) {
