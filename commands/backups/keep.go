@@ -138,7 +138,8 @@ func backupIdentity(b backup.Backup) approval.DatabaseIdentity {
 
 func (d DatabaseBackups) SummaryParts(b backup.Backup) []answer.Part {
 	size := answer.FormatBytes(b.StoredBytes())
-	details := fmt.Sprintf(", %s ago; %s, %s", answer.FormatElapsed(d.ReadAt, b.Started), size, describeInventory(b.Manifest))
+	age := answer.FormatElapsed(d.ReadAt, b.Started)
+	details := fmt.Sprintf(", %s ago; %s, %s", age, size, describeInventory(b.Manifest))
 	return []answer.Part{
 		answer.SectionPart("Taken", answer.Text{answer.MomentSpan(b.Started), {Text: details}}).WithID("taken"),
 		{Section: &answer.Section{

@@ -242,7 +242,8 @@ func (d DatabaseBackups) restoreIntoButtons() (buttons []answer.Button) {
 			Name: "Restore into " + name, Call: command.RestoreIntoInfo.Call(string(b.ID), name, d.Target.Database),
 			Confirm: &answer.Confirm{
 				Title: "Restore to a new database?", Yes: "Restore", No: answer.GoBack,
-				Text: fmt.Sprintf("dbbot restores %s into the new database %s on the same server%s. %s does not change.",
+				Text: fmt.Sprintf("dbbot restores %s into the new database %s on the same server%s. "+
+					"%s does not change.",
 					b.ID, name, b.WithoutRows.FormatSuffix(), d.Target.Database),
 			},
 		})

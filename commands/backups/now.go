@@ -200,7 +200,8 @@ func (t Tools) tryReadBackups(ctx context.Context, database string) DatabaseBack
 // describeTakenBackup puts words between the id and the contents of a backup. They must not call a backup verified that was only
 // taken.
 func describeTakenBackup(b backup.Backup, words string) answer.Text {
-	return answer.Textf("%v%s: %s, %s.", LiteralBackupID(b.ID), words, answer.FormatBytes(b.StoredBytes()), describeInventory(b.Manifest))
+	size := answer.FormatBytes(b.StoredBytes())
+	return answer.Textf("%v%s: %s, %s.", LiteralBackupID(b.ID), words, size, describeInventory(b.Manifest))
 }
 
 // addVerificationResult adds the result of the verification to the view. verifyErr says why there is none. It returns an error if

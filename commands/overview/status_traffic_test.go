@@ -57,7 +57,11 @@ func TestTrafficLineHasSuccessesAndHeadlineSaysIfTheyHaveFallen(t *testing.T) {
 			"30 successful statements a minute, 240 until 2026-11-21 14:05 UTC",
 			"Far fewer statements have succeeded",
 		},
-		{problem.Successes{At: now.Add(-time.Hour), UsualRate: 240, UsualUntil: fellAt}, "6,003 transactions", "healthy"},
+		{
+			problem.Successes{At: now.Add(-time.Hour), UsualRate: 240, UsualUntil: fellAt},
+			"6,003 transactions",
+			"healthy",
+		},
 	} {
 		for count := 1; count <= 2; count++ {
 			measured := newShopTools(count, func(_ int, s *postgres.Status) {

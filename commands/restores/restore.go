@@ -48,12 +48,14 @@ func StateBeforeLossCommand(t Tools) command.Command {
 
 			view := answer.View{
 				Title: "Lost rows", Buttons: answer.RefreshAndShareButtons(),
-				Lead: answer.PlainText("A backup may still have your data. Restore it to a copy: the live database does not change. " +
+				Lead: answer.PlainText("A backup may still have your data. Restore it to a copy: " +
+					"the live database does not change. " +
 					"Its card then offers to restore only what is missing."),
 			}
 			changes := requests.UndoSections(ctx, t.Requests, targets)
 			if len(changes) > 0 {
-				view.Lead = append(answer.PlainText("If one of the changes below has lost the rows, press its Undo. "), view.Lead...)
+				undo := answer.PlainText("If one of the changes below has lost the rows, press its Undo. ")
+				view.Lead = append(undo, view.Lead...)
 				view.AddSections(changes...)
 			}
 			wantedStates := slices.Concat(ops.MapParallel(targets, func(target ops.Target) []wantedState {
@@ -70,7 +72,8 @@ func StateBeforeLossCommand(t Tools) command.Command {
 	})
 }
 
-// stateBeforeLossShort is the one entry for getting data back, so it also leads to the other ways. states has a section for each target.
+// stateBeforeLossShort is the one entry for getting data back, so it also leads to the other ways. states has a
+// section for each target.
 func (t Tools) stateBeforeLossShort(targets []ops.Target, states, changes []*answer.Section) *answer.View {
 	short := answer.NewShort(ops.Unknown, "dbbot found no earlier data")
 	hasEarlierData := false
@@ -92,14 +95,16 @@ func (t Tools) stateBeforeLossShort(targets []ops.Target, states, changes []*ans
 	}
 
 	for _, change := range changes {
-		short.AddParagraph(ops.NoSeverity, answer.Textf("You can undo this change: %v", change.Summary)).Buttons = change.Buttons
+		offer := answer.Textf("You can undo this change: %v", change.Summary)
+		short.AddParagraph(ops.NoSeverity, offer).Buttons = change.Buttons
 	}
 
 	if hasEarlierData || len(changes) > 0 {
 		short.Severity, short.Title = ops.NoSeverity, "Your data may still exist"
 	}
 	if hasEarlierData {
-		short.Lead = answer.Textf("What was lost? Restore earlier data to a copy first. The live database does not change. "+
+		short.Lead = answer.Textf("What was lost? Restore earlier data to a copy first. "+
+			"The live database does not change. "+
 			"Then restore the missing rows, or choose “%s” for the whole database.", command.RestoreDataButtonName)
 		short.Notes = []answer.Text{answer.Textf("To go further back, type %v or %v. More ways to get data back: %v",
 			answer.LiteralSpan("/db restore 2h"), answer.LiteralSpan("/db restore monday"),
@@ -111,8 +116,9 @@ func (t Tools) stateBeforeLossShort(targets []ops.Target, states, changes []*ans
 // maxTimeUncertainty is how much earlier than people say the loss may have happened.
 const maxTimeUncertainty = 15 * time.Minute
 
-// stateBeforeLossSection finds the newest state of a database from before a loss. It prefers a backup of dbbot, because rows can
-// be copied back from there, and otherwise takes a moment at the provider. If neither is old enough, it shows the oldest backup.
+// stateBeforeLossSection finds the newest state of a database from before a loss. It prefers a backup of dbbot,
+// because rows can be copied back from there, and otherwise takes a moment at the provider. If neither is old enough,
+// it shows the oldest backup.
 func (t Tools) stateBeforeLossSection(ctx context.Context, wanted wantedState) answer.Section {
 	section := answer.Section{ID: "database", Title: answer.ShortName(wanted.Target.Database)}
 	loss, _, err := t.ParseTimeOrLastRelease(ctx, wanted.Target, wanted.TypedPoint)
@@ -206,7 +212,8 @@ func offerEarlierBackupFirst(section *answer.Section, earlier backup.Backup, los
 	later.Name, later.Style = backups.RestoreLaterDataButtonName, answer.Ordinary
 	look := command.RewindLookInfo.Call(string(earlier.ID), earlier.Database)
 
-	section.Lines = []answer.Text{answer.Textf("This is the last backup before a loss: %s. There is also later %v.", loss, section.Summary)}
+	const text = "This is the last backup before a loss: %s. There is also later %v."
+	section.Lines = []answer.Text{answer.Textf(text, loss, section.Summary)}
 	section.Summary = answer.Text{{Text: "data from "}, answer.MomentSpan(earlier.Started)}
 	section.Buttons = []answer.Button{{Name: command.ViewPastDataButtonName, Style: answer.Primary, Call: look}, later}
 }

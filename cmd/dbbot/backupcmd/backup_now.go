@@ -137,7 +137,8 @@ func (bnc backupNowCommand) verifyAndReport(ctx context.Context, p *terminal.Pro
 	if bnc.JSON {
 		err = json.NewEncoder(p.Stdout).Encode(newBackupJSON(b))
 	} else {
-		fmt.Fprintf(p.Stdout, "%s was taken: %s, %s, in %s. It is in %s.\n", m.ID, ops.FormatCount(len(m.SavedTables()), "table"),
+		fmt.Fprintf(p.Stdout, "%s was taken: %s, %s, in %s. It is in %s.\n",
+			m.ID, ops.FormatCount(len(m.SavedTables()), "table"),
 			ops.Bytes(b.StoredBytes()), b.Duration().Round(100*time.Millisecond), d.store.Location())
 		printVerification(p, m.ID, v)
 	}

@@ -51,7 +51,7 @@ func (s *setupRun) findEarlierRecipients(ctx context.Context, d config.Database)
 	defer cancel()
 	ownTables := config.Database{Name: state.BackupName, Backup: d.Backup}
 	store := service.New(nil, services.BackupDatabase(d), services.BackupDatabase(ownTables))
-	defer store.Close()
+	defer func() { _ = store.Close() }() // it has only read
 
 	stored, _, err := store.List(ctx, d.Name)
 	if err == nil && len(stored) == 0 {

@@ -34,7 +34,8 @@ func (s *setupRun) addHealth(context.Context) error {
 }
 
 func (s *setupRun) addHealthEndpoints(d config.Database, endpoints []string) error {
-	return s.writeEdit(editList(s.configText, s.databasePath(d)+".health", d.Health, slices.Concat(d.Health, endpoints)))
+	all := slices.Concat(d.Health, endpoints)
+	return s.writeEdit(editList(s.configText, s.databasePath(d)+".health", d.Health, all))
 }
 
 // addHeartbeat takes the address from a variable, because it is a secret.

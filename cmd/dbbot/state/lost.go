@@ -84,7 +84,8 @@ func (s *Service) reportLostTables(ctx context.Context, store *service.Service, 
 	view.Lead = answer.Textf("Earlier requests, Undo buttons and the audit log are missing. A backup from %v has them.",
 		answer.MomentSpan(last.Started))
 	view.AddParagraph(ops.NoSeverity,
-		answer.Textf("dbbot works without them. To get them back, its operator needs their %v, stops dbbot and types %v.",
+		answer.Textf("dbbot works without them. To get them back, "+
+			"its operator needs their %v, stops dbbot and types %v.",
 			answer.LiteralSpan("DBBOT_AUDIT_KEY"), answer.LiteralSpan("dbbot state restore")),
 		answer.PlainText("To avoid another loss, keep dbbot's folder on a permanent disk."))
 	return s.PostOnce(ctx, "lost tables "+string(last.ID), *view)

@@ -86,7 +86,8 @@ func TestCatalogueListReportsDamagedBackupsAndReturnsOthers(t *testing.T) {
 			t.Fatalf("List = %d backups, faults %q, error %v; want 1 backup and 8 faults", len(all), faults, err)
 		}
 		for i, want := range map[int]string{
-			0: string(later) + " is not a complete backup: a newer version of dbbot wrote it (format 7, this version reads up to 2).",
+			0: string(later) + " is not a complete backup: " +
+				"a newer version of dbbot wrote it (format 7, this version reads up to 2).",
 			1: string(cut) + " is not a complete backup: it is damaged.",
 			2: string(empty) + " is not a complete backup: it is damaged.",
 			3: string(array) + " is not a complete backup: it is damaged.",
