@@ -27,11 +27,7 @@ type laterMigrations struct {
 }
 
 func (t Tools) readLaterMigrations(ctx context.Context, database string, source copySource) (later laterMigrations) {
-	present, err := t.Statements.ReadHistoryEntries(ctx, database)
-	if err != nil {
-		return laterMigrations{err: err}
-	}
-	earlier, err := t.Statements.ReadHistoryEntriesOfCopy(ctx, database, source.CopyConnection)
+	present, earlier, err := t.Statements.ReadLiveAndCopiedHistories(ctx, database, source.CopyConnection)
 	if err != nil {
 		return laterMigrations{err: err}
 	}

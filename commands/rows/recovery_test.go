@@ -36,14 +36,10 @@ func (schemaStatementRunner) ReadHistoryOfCopy(
 	return migrate.History{}, ops.ErrUnavailable
 }
 
-func (schemaStatementRunner) ReadHistoryEntries(context.Context, string) (toolhistory.State, error) {
-	return toolhistory.State{}, ops.ErrUnavailable
-}
-
-func (schemaStatementRunner) ReadHistoryEntriesOfCopy(
+func (schemaStatementRunner) ReadLiveAndCopiedHistories(
 	context.Context, string, tablerows.CopyConnection,
-) (toolhistory.State, error) {
-	return toolhistory.State{}, ops.ErrUnavailable
+) (live, earlier toolhistory.State, err error) {
+	return live, earlier, ops.ErrUnavailable
 }
 
 // schemaFixture has a database without a migration tool, on which /db run can change the schema.

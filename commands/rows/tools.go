@@ -59,10 +59,9 @@ type StatementRunner interface {
 	// ConnectToCopy connects to a copy of the database that /db restore has made. host is empty if the copy is on the same server.
 	ConnectToCopy(ctx context.Context, database, name, host string) (tablerows.CopyConnection, error)
 	ReadHistoryOfCopy(ctx context.Context, database string, copied tablerows.CopyConnection) (migrate.History, error)
-	ReadHistoryEntries(ctx context.Context, database string) (toolhistory.State, error)
-	ReadHistoryEntriesOfCopy(
+	ReadLiveAndCopiedHistories(
 		ctx context.Context, database string, copied tablerows.CopyConnection,
-	) (toolhistory.State, error)
+	) (live, earlier toolhistory.State, err error)
 	NewSession(database string) migrator.Session
 	RunSteps(
 		ctx context.Context, database string, request approval.Request, identity approval.DatabaseIdentity, steps []apply.PreparedStep,

@@ -14,28 +14,18 @@ import (
 
 // ReadHistoryEntries reads which migrations of any tool the live database has.
 func (s Service) ReadHistoryEntries(ctx context.Context, database string) (toolhistory.State, error) {
-	options := s.ConnectionOptions(database, approval.Request{})
-	conn, err := apply.Open(ctx, options)
-	if err != nil {
-		return toolhistory.State{}, err
-	}
-	defer conn.Close()
-
-	source := history.AllTools{Tool: s.databases[database].Tool, Table: options.HistoryTable(), ReadsNames: true}
-	found, err := source.Read(ctx, conn.Reader())
-	if err != nil {
-		return found, conn.ExplainReadError(err)
-	}
-	return found, nil
+	live, _, err := s.readLiveHistories(ctx, database)
+	return live, err
 }
 
-// ReadHistoryEntriesOfCopy reads which migrations of any tool the database had at the time of a copy.
-func (s Service) ReadHistoryEntriesOfCopy(
+// ReadLiveAndCopiedHistories reads which migrations of any tool the database has, and which it had at the time of a
+// copy.
+func (s Service) ReadLiveAndCopiedHistories(
 	ctx context.Context, database string, copied tablerows.CopyConnection,
-) (toolhistory.State, error) {
-	providerSchemas, err := s.readProviderSchemas(ctx, database)
+) (live, earlier toolhistory.State, _ error) {
+	live, providerSchemas, err := s.readLiveHistories(ctx, database)
 	if err != nil {
-		return toolhistory.State{}, err
+		return live, earlier, err
 	}
 
 	source := history.AllTools{
@@ -44,20 +34,30 @@ func (s Service) ReadHistoryEntriesOfCopy(
 		ProviderSchemas: providerSchemas,
 		ReadsNames:      true,
 	}
-	return source.Read(ctx, copied.Conn)
+	earlier, err = source.Read(ctx, copied.Conn)
+	return live, earlier, err
 }
 
-func (s Service) readProviderSchemas(ctx context.Context, database string) (names []string, _ error) {
-	conn, err := apply.Open(ctx, s.ConnectionOptions(database, approval.Request{}))
+func (s Service) readLiveHistories(
+	ctx context.Context, database string,
+) (found toolhistory.State, providerSchemas []string, _ error) {
+	options := s.ConnectionOptions(database, approval.Request{})
+	conn, err := apply.Open(ctx, options)
 	if err != nil {
-		return nil, err
+		return found, nil, err
 	}
 	defer conn.Close()
 
-	if err := conn.Reader().QueryRow(ctx, ownership.ProviderSchemaNamesSQL).Scan(&names); err != nil {
-		return nil, conn.ExplainReadError(err)
+	source := history.AllTools{Tool: s.databases[database].Tool, Table: options.HistoryTable(), ReadsNames: true}
+	found, err = source.Read(ctx, conn.Reader())
+	if err != nil {
+		return found, nil, conn.ExplainReadError(err)
 	}
-	return names, nil
+
+	if err := conn.Reader().QueryRow(ctx, ownership.ProviderSchemaNamesSQL).Scan(&providerSchemas); err != nil {
+		return found, nil, conn.ExplainReadError(err)
+	}
+	return found, providerSchemas, nil
 }
 
 // ListMigrationsAfter returns the migrations of the configured tool that are known to have run after a time.

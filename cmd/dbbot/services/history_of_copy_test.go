@@ -39,7 +39,7 @@ func TestCopyHasNoHistoriesOfTheProvider(t *testing.T) {
 	}
 	for _, tt := range tests {
 		databases := map[string]migrator.Database{"shop": {URL: ops.Secret(tt.liveURL)}}
-		found, err := migrator.New(databases, nil, nil).ReadHistoryEntriesOfCopy(t.Context(), "shop", copied)
+		_, found, err := migrator.New(databases, nil, nil).ReadLiveAndCopiedHistories(t.Context(), "shop", copied)
 		testkit.FailOnError(t, err)
 
 		got := ops.Map(found.Tables, func(table toolhistory.Table) string { return table.Name })
