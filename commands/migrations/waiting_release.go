@@ -9,8 +9,8 @@ import (
 	"github.com/dbbot/dbbot/ops/release"
 )
 
-// addWaitingReleases tells in the outcome of a migration what happens to the builds that waited for it. It adds nothing if
-// they need more migrations, or if something cannot be read.
+// addWaitingReleases tells in the outcome of a migration what happens to the builds that waited for it. It adds nothing
+// if they need more migrations.
 func (t Tools) addWaitingReleases(ctx context.Context, outcome *answer.View, target ops.Target) {
 	apps := ops.Filter(command.FindAppsOfDatabase(t.Apps, target), func(a command.App) bool { return a.ReleaseAfterMigrations })
 	if len(apps) == 0 {
@@ -19,29 +19,62 @@ func (t Tools) addWaitingReleases(ctx context.Context, outcome *answer.View, tar
 
 	ctx, cancel := context.WithTimeout(ctx, outcomeReadTimeout)
 	defer cancel()
-	branch := t.ReadFilesOfCommit(ctx, target, "").Set
-	if branch.Commit == nil {
-		return
-	}
+	branch := t.ReadFilesOfCommit(ctx, target, "")
 
 	for _, app := range apps {
-		deployments, err := command.FetchDeployments(ctx, app)
+		section, isFound, err := t.readWaitingRelease(ctx, app, branch)
 		if err != nil {
+			section = newUncheckedReleaseSection(app, err)
+		} else if !isFound {
 			continue
 		}
 
-		section, isFound := deployments.MigratedBuildSection(branch.Commit.ID)
-		if !isFound {
-			continue
-		}
+		outcome.AddSection(section)
+		outcome.Short.AddParagraph(section.Severity, section.Summary).Buttons = section.Buttons
+	}
+}
 
-		live, _ := deployments.LiveDeployment()
-		reading := t.NewReleaseReader(target).ReadCommit(ctx, release.Candidate{
-			Commit: branch.Commit.ID, Released: live.Commit.SHA, ModelBase: live.Commit.SHA, IsBuild: true,
-		})
-		if reading.Err == nil && !release.Decide(reading.Facts).IsHeld() {
-			outcome.AddSection(section)
-			outcome.Short.AddParagraph(section.Severity, section.Summary).Buttons = section.Buttons
-		}
+func (t Tools) readWaitingRelease(
+	ctx context.Context, app command.App, branch FolderReading,
+) (section answer.Section, isFound bool, _ error) {
+	commit := branch.Set.Commit
+	if branch.Err != nil || commit == nil {
+		return section, false, branch.Err
+	}
+
+	deployments, err := command.FetchDeployments(ctx, app)
+	if err != nil {
+		return section, false, err
+	}
+
+	section, isFound = deployments.MigratedBuildSection(commit.ID)
+	if !isFound {
+		return section, false, nil
+	}
+
+	live, _ := deployments.LiveDeployment()
+	reading := t.NewReleaseReader(app.Target).ReadCommit(ctx, release.Candidate{
+		Commit:    commit.ID,
+		Released:  live.Commit.SHA,
+		ModelBase: live.Commit.SHA,
+		IsBuild:   true,
+	})
+	if reading.Err != nil {
+		return section, false, reading.Err
+	}
+	return section, !release.Decide(reading.Facts).IsHeld(), nil
+}
+
+func newUncheckedReleaseSection(app command.App, err error) answer.Section {
+	summary := "Not checked: whether a release of " + answer.ShortName(app.Name) + " still waits."
+	if reason := ops.ErrorMessage(err, ""); reason != "" {
+		summary += " " + reason
+	}
+
+	return answer.Section{
+		ID:      "release",
+		Title:   "Release",
+		Summary: answer.PlainText(summary),
+		Buttons: []answer.Button{command.CallButton(command.DeployListInfo.AppCall(app.Name))},
 	}
 }
