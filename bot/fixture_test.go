@@ -82,12 +82,18 @@ var readPolicy = policy.Policy{
 	},
 }
 
-// ParseLine knows "status", "status <database>", "up" (a Change), and "whoami", which concerns no database.
+// ParseLine knows "status", "status <database>", "up" (a Change), a pasted error, and "whoami", which concerns no
+// database.
 func (b *botFixture) ParseLine(words string) (command.BoundCall, error) {
 	call := command.BoundCall{CommandInfo: command.CommandInfo{Path: "status", Risk: ops.RiskRead}, Call: ops.CommandCall{LegacyLine: words}, Answer: func(ctx context.Context, a command.Asker, t []ops.Target) (answer.View, error) {
 		return b.answer(ctx, a, t)
 	}}
 	switch words {
+	case "":
+		return call, parse.ErrNoCommand
+	case "ERROR: deadlock detected":
+		call.Path = command.CauseInfo.Path
+		call.Targets = []ops.Target{orders}
 	case "status":
 		call.Targets = []ops.Target{orders, reporting}
 	case "status orders":

@@ -3,7 +3,9 @@ package bot
 import (
 	"cmp"
 	"testing"
+	"time"
 
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
@@ -31,5 +33,22 @@ func TestForwardedMessageIsReadAsErrorAndNeverAsCommand(t *testing.T) {
 		if got := cmp.Or(call.Path, ops.ErrorMessage(err, "")); got != test.want {
 			t.Errorf("%q with %q: got %q, want %q", test.typed, test.forwarded, got, test.want)
 		}
+	}
+}
+
+func TestForwardedErrorIsAnsweredAndForwardedCommandDoesNotRun(t *testing.T) {
+	for forwarded, want := range map[string]string{
+		"ERROR: deadlock detected": "only U0ANA: look 1 / orders [Refresh]",
+		"status orders":            "only U0ANA: " + ops.ErrorMessageWithHint(errNoForwardedError, ""),
+	} {
+		w := newBotFixture(t)
+		w.AnswerQuestionPrivately(t.Context(), Invocation{
+			IdempotencyKey: "1",
+			Who:            personID("U0ANA"),
+			Forwarded:      &ForwardedMessage{Text: forwarded},
+			Location:       chat.Location{Team: testTeam, Channel: "D0ANA", IsDirectMessage: true},
+			ReceivedAt:     time.Now(),
+		})
+		expectEqual(t, forwarded, w.responder.takeMessages(), want)
 	}
 }
