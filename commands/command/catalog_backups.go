@@ -170,7 +170,7 @@ var RewindForgetInfo = declare(CommandInfo{
 var RewindLiveInfo = declare(CommandInfo{
 	Path: "rewind live", Spelling: "restore live", Chapter: "Back in time", Risk: ops.RiskDestroy, Needs: NeedsProvider,
 	HelpParent: BackupBeforeInfo.Path,
-	Summary:    "restore earlier data at the provider, and keep the current data",
+	Summary:    "replace all live data with earlier data, and keep a copy or backup",
 	ButtonText: "Replace data",
 	Example:    "restore live 2026-12-20T14:05Z orders -- the import went wrong",
 	Aliases:    []string{"go back in time", "put the data back"},
