@@ -58,7 +58,13 @@ func TestRestoredRowsEqualTheirTwinsOrAnswerNamesTheCause(t *testing.T) {
 		seeds = 10
 	}
 
-	liveURL, twinURL, copyURL := clustertest.NewDatabase(t), clustertest.NewDatabase(t), clustertest.NewDatabase(t)
+	// Each seed leaves dead rows in the catalogue. Autovacuum would lock it, and a plan waits only briefly for locks.
+	server := clustertest.Start(t, map[string]string{"autovacuum": "off"})
+	clustertest.Exec(t, server.URL("postgres"), "CREATE DATABASE live", "CREATE DATABASE twin", "CREATE DATABASE copy")
+	liveURL := server.URL("live")
+	twinURL := server.URL("twin")
+	copyURL := server.URL("copy")
+
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			for _, url := range []string{liveURL, twinURL, copyURL} {
