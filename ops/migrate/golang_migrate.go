@@ -269,12 +269,20 @@ func (golangMigrate) appliedChecksumsForRenames(v *Status) map[string]string {
 }
 
 // appliedNewestFirst returns all files up to the current version, even a file that never ran, since the tool would run its down
-// file.
+// file. The history does not list older versions, so dbbot adds those without a file from its own records.
 func (golangMigrate) appliedNewestFirst(v Status) []Migration {
 	currentVersion, ok := leadingNumber(v.CurrentVersion)
 	isNewer := func(m Migration) bool { return !ok || m.Version > currentVersion }
 	applied := slices.DeleteFunc(slices.Clone(v.set.Migrations), isNewer)
-	slices.Reverse(applied)
+
+	seenNames := ops.Map(v.listRemovedSeenFiles(), func(seen SeenFile) string { return seen.Name })
+	for _, name := range slices.Concat(v.MissingFromFolder, slices.DeleteFunc(seenNames, v.IsAccepted)) {
+		version, _ := leadingNumber(name)
+		if !slices.ContainsFunc(applied, func(m Migration) bool { return m.Version == version }) {
+			applied = append(applied, Migration{Name: name, Version: version})
+		}
+	}
+	slices.SortFunc(applied, func(a, b Migration) int { return cmp.Compare(b.Version, a.Version) })
 	return applied
 }
 

@@ -180,6 +180,11 @@ func (s Status) checkReversible(m Migration) error {
 			Message: "Version " + name + " must be undone first, but the folder lacks its file.",
 			Hint:    "Restore the file, or remove the version with migrate resolve " + name + " rolled-back.",
 		}
+	case m.Down == nil && m.Up == nil:
+		return &ops.Error{
+			Message: name + " must be undone first, but the folder lacks its file.",
+			Hint:    "Restore the file with its down migration, or write a new migration that reverts it.",
+		}
 	case m.Down == nil:
 		definition := s.Tool.Definition()
 		return &ops.Error{Message: name + " " + definition.missingDownReason + ".", Hint: definition.missingDownHint}

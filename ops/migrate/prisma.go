@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -206,9 +207,9 @@ func (prisma) appliedNewestFirst(v Status) []Migration {
 	var applied []Migration
 	for _, row := range slices.Backward(v.history.Rows) {
 		hasRowName := func(m Migration) bool { return m.Name == row.Name }
-		i := slices.IndexFunc(v.Applied, hasRowName)
-		if i >= 0 && row.isApplied() && !slices.ContainsFunc(applied, hasRowName) {
-			applied = append(applied, v.Applied[i])
+		if row.isApplied() && !slices.ContainsFunc(applied, hasRowName) {
+			file, _ := ops.Find(v.Applied, hasRowName)
+			applied = append(applied, cmp.Or(file, Migration{Name: row.Name}))
 		}
 	}
 	return applied

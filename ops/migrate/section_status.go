@@ -54,7 +54,6 @@ func (s *sectionFormat) completeRows(v *Status, files map[string]Migration) (row
 	return rows
 }
 
-// appliedNewestFirst also returns the versions without a file, so that no older migration is undone in their place.
 func (s *sectionFormat) appliedNewestFirst(v Status) (applied []Migration) {
 	files := v.mapFilesByVersion(v.set.Migrations)
 	for _, row := range v.history.Rows {

@@ -46,6 +46,8 @@ type Status struct {
 	history     History
 	seen        SeenFiles // the part of history.Seen that still applies
 	currentName string    // for CurrentName, if it does not follow from CurrentVersion
+
+	missingWithAccepted []string // MissingFromFolder, with those that somebody has accepted
 }
 
 // HistoryRows returns the rows of the tool's own table or, for Prisma 8, of its ledger.
@@ -107,6 +109,7 @@ func (m MigrationSet) CompareWith(h History) Status {
 	if v.Running != nil { // the tools store the same for a running and a failed migration
 		v.Failed = nil
 	}
+	v.missingWithAccepted = slices.Clone(v.MissingFromFolder)
 	v.removeAcceptedDifferences()
 	for _, migration := range m.Migrations {
 		if !migration.IsReversible() {

@@ -137,6 +137,7 @@ type folderFormat interface {
 	appliedChecksumsForRenames(v *Status) map[string]string
 	// findAppliedName returns the name under which a version has run, or "" if the history does not say.
 	findAppliedName(v Status, version string) string
-	// appliedNewestFirst returns the applied migrations in the order in which they can be undone.
+	// appliedNewestFirst returns the applied migrations in the order in which they can be undone. One without
+	// a file has only its name, and keeps its place, so that no older migration is undone instead.
 	appliedNewestFirst(v Status) []Migration
 }

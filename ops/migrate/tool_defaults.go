@@ -31,6 +31,16 @@ func (folderDefaults) chooseTable(usual HistoryTable, setting string, _ url.Valu
 func (folderDefaults) appliedNewestFirst(v Status) []Migration {
 	applied := slices.Clone(v.Applied)
 	slices.Reverse(applied)
+
+	for _, name := range v.missingWithAccepted {
+		missing := Migration{Name: name}
+		isOlder := func(m Migration) bool { return v.RecordedVersion(m) <= v.RecordedVersion(missing) }
+		position := slices.IndexFunc(applied, isOlder)
+		if position < 0 {
+			position = len(applied)
+		}
+		applied = slices.Insert(applied, position, missing)
+	}
 	return applied
 }
 
