@@ -149,7 +149,7 @@ func (b backupRequirement) section(irreversible []string) *answer.Section {
 		s.Lines = append(s.Lines, answer.PlainText(b.announceBackup()+" If that fails, nothing is run."))
 	}
 	if len(irreversible) == 0 {
-		isRequired := b.rule.Backup == policy.BeforeMigration || b.rule.RequireBackup > 0
+		isRequired := (b.rule.Backup == policy.BeforeMigration && !b.isOnlyForLoss) || b.rule.RequireBackup > 0
 		if !isRequired && s.Severity > ops.OK { // the state of the backups is no risk of this plan
 			s.Severity = ops.NoSeverity
 		}

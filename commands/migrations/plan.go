@@ -137,7 +137,8 @@ func (t Tools) previewAndRehearseMigration(
 		a.usedColumns, _ = t.readUsedColumns(ctx, a.DatabaseMigrations) // a deferral reads them again, or fails
 		a.commitEnds = t.listLastMigrationsOfWaitingCommits(ctx, a.Target)
 	}
-	if a.Harms.NeedsBackup() {
+	a.mayOverwrite = a.MayOverwriteValues()
+	if a.needsBackup() {
 		t.requireRecoveryPointForLoss(ctx, wanted.target, &a.backup)
 	}
 	a.noteOmittedRows()

@@ -78,7 +78,11 @@ func (m migrationPreview) addEvidence(short *answer.View) {
 		if m.Rehearsal.HasRows {
 			trial = "Tried on a copy of the rows:"
 		}
-		goodNews = answer.JoinNonEmpty(" ", trial, "no data loss, no long locks.", goodNews)
+		result := "no data loss, no long locks."
+		if m.mayOverwrite {
+			result = "no long locks."
+		}
+		goodNews = answer.JoinNonEmpty(" ", trial, result, goodNews)
 	}
 
 	text := answer.JoinNonEmpty(" ", goodNews, m.describeGapsOfRehearsal())
@@ -142,12 +146,12 @@ func (m migrationPreview) recoveryParagraph() *answer.Section {
 	b := m.backup
 	switch {
 	case plannedPointOf(b.restorePoint) != nil:
-		return paragraph(ops.NoSeverity, "dbbot first creates a restore point at "+b.restorePoint.Past.Service+"."+
-			m.describeRecoveryGap())
+		return paragraph(ops.NoSeverity, m.describeOverwrites()+"dbbot first creates a restore point at "+
+			b.restorePoint.Past.Service+"."+m.describeRecoveryGap())
 	case b.rule.Backup == policy.BeforeMigration:
-		return paragraph(ops.NoSeverity, b.announceBackup()+m.describeRecoveryGap())
+		return paragraph(ops.NoSeverity, m.describeOverwrites()+b.announceBackup()+m.describeRecoveryGap())
 	case !m.Harms.NeedsBackup():
-		return nil
+		return m.overwriteParagraph()
 	case b.storeError != nil:
 		return paragraph(ops.Unknown, "Only a backup can undo this, and dbbot could not read the backup store.")
 	case !b.hasStore:
@@ -190,7 +194,7 @@ func (b backupRequirement) announceBackup() string {
 
 // describeRecoveryGap returns a sentence to append if the plan destroys data. The application can write until it runs.
 func (m migrationPreview) describeRecoveryGap() string {
-	if !m.Harms.NeedsBackup() {
+	if !m.needsBackup() {
 		return ""
 	}
 	return " Affected values written after it are lost."

@@ -77,6 +77,7 @@ type migrationPreview struct {
 
 	waitingSteps   []apply.PreparedStep // see splitWaitingSteps
 	backup         backupRequirement
+	mayOverwrite   bool            // never for a statement outside of migrations, whose rows dbbot saves itself
 	usedColumns    []models.Column // by the new code
 	commitEnds     []string        // the last migrations of the commits that wait
 	otherDatabases []otherDatabase

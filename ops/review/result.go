@@ -136,6 +136,15 @@ func (r Result) MayDependOnRows() bool {
 	return false
 }
 
+// MayOverwriteValues reports whether the SQL can replace existing values, whatever the rehearsal has found.
+// Filling NULL values or new columns does not count.
+func (r Result) MayOverwriteValues() bool {
+	mayOverwrite := func(work lint.StatementWork) bool { return work.MayOverwrite }
+	isFound := slices.ContainsFunc(slices.Concat(r.WorkByStep...), mayOverwrite) ||
+		slices.ContainsFunc(r.TracedSteps, lint.ParsedStep.MayOverwriteUnparsed)
+	return isFound && !r.isNewDatabase
+}
+
 // FindUncheckedStatement returns the first cast or write of a step that was neither counted nor tried on rows.
 func (r Result) FindUncheckedStatement(step int) (_ script.Statement, found bool) {
 	hasPassedOnRows := r.Rehearsal.HasRows && r.HasPassedRehearsal()

@@ -35,12 +35,17 @@ type planCheck struct {
 
 	firedTriggers   []firedTrigger     // by the statements so far
 	triggerSwitches []access.Statement // those of them that may turn a trigger on or off
+
+	createdFunctions map[string][]string // the statements so far that create them, by name
+	calledFunctions  []string            // see FactQueries
 }
 
 func newPlanCheck(steps []ParsedStep, f schema.Facts) *planCheck {
 	return &planCheck{
 		schema: schema.NewState(f), addedColumns: columnsAddedBy(steps), rowChanges: map[string]rowChanges{},
 		knownObjects: map[string]bool{}, knownTableParts: map[string]bool{},
+
+		createdFunctions: map[string][]string{},
 	}
 }
 
@@ -53,6 +58,8 @@ type FactQueries struct {
 	RowCounts []string
 	// Conversions are for Facts.CountedRows too. They compute new values, and fail if the statement would.
 	Conversions []string
+	// Functions are for Facts.CalledFunctions. They are names without a schema.
+	Functions []string
 }
 
 // ListFactQueries returns the queries to send before the steps run.
@@ -65,6 +72,7 @@ func ListFactQueries(steps []ParsedStep, f schema.Facts) FactQueries {
 		ToAnalyze:   check.queriesToAnalyze,
 		RowCounts:   slices.Concat(check.countQueries, check.writeQueries),
 		Conversions: check.conversionQueries,
+		Functions:   check.calledFunctions,
 	}
 }
 
@@ -161,6 +169,7 @@ func (j judgedStatement) checkStatement(index int, statement script.Statement) (
 		j.plan.recordRemovedParts(executed.Node)
 		j.plan.recordInputRules(executed.Node)
 	}
+	work.MayOverwrite = j.plan.recordOverwrites(statement) && !isAlreadyApplied
 	return findings, work
 }
 

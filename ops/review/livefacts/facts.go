@@ -61,6 +61,10 @@ func (r *Reader) ReadPlanFacts(ctx context.Context, relationNames []string, step
 		queries := lint.ListFactQueries(steps, facts)
 		facts.AnalyzedQueries = r.AnalyzeQueries(ctx, queries.ToAnalyze)
 		facts.CountedRows = r.CountRows(ctx, queries.RowCounts, queries.Conversions...)
+
+		functions, functionsErr := r.readCalledFunctions(ctx, queries.Functions)
+		facts.CalledFunctions = functions
+		facts.LacksCalledFunctions = functionsErr != nil
 	}
 	return facts, err
 }

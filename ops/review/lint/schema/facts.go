@@ -50,6 +50,10 @@ type Facts struct {
 	EstimatedRows   map[string]int64    // the planner's estimates for lint.RowEstimateQueries
 	AnalyzedQueries map[string]string   // results of lint.FactQueries.ToAnalyze: PostgreSQL's error, or ""
 
+	// CalledFunctions has the definitions of the stored functions that the plan may call, by name without a schema.
+	CalledFunctions      map[string][]string `json:"-"`
+	LacksCalledFunctions bool                `json:"-"` // they could not be read
+
 	// mentionedBy has, for the key of a relation, the tables whose facts mention it or once did.
 	// Only the facts of a State have it.
 	mentionedBy map[string]map[string]bool

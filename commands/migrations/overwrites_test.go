@@ -1,0 +1,50 @@
+package migrations_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/policy"
+	"github.com/dbbot/dbbot/ops/review/rehearse"
+)
+
+func TestFileThatOverwritesValuesGetsBackupAndKeepsItsColour(t *testing.T) {
+	const overwrite = "UPDATE orders SET total = 0 WHERE id = 7;"
+	const backupFirst = "This may overwrite values. dbbot first takes a backup."
+	const noBackup = "This may overwrite values, and dbbot takes no backup first."
+	old := backupOfAge(999 * time.Hour)
+	unreadable := &ops.Error{Message: "It hangs."}
+
+	for name, tt := range map[string]struct {
+		sql     string
+		rule    policy.Rule
+		backups FakeRequiredBackups
+		want    string
+	}{
+		"fills NULL":       {sql: "UPDATE orders SET total = 0 WHERE id = 7 AND total IS NULL;", want: "no data loss"},
+		"recent backup":    {sql: overwrite, backups: FakeRequiredBackups{Newest: backupOfAge(0)}, want: backupFirst},
+		"old backup":       {sql: overwrite, backups: FakeRequiredBackups{Newest: old}, want: backupFirst},
+		"unreadable store": {sql: overwrite, backups: FakeRequiredBackups{ReadErr: unreadable}, want: backupFirst},
+		"no store":         {sql: overwrite, backups: FakeRequiredBackups{HasNoStore: true}, want: noBackup},
+		"turned off":       {sql: overwrite, rule: policy.Rule{Backup: policy.NoBackup}, want: noBackup},
+	} {
+		s := NewRehearsedFixture(t, rehearse.Trace{HasRows: true, Steps: make([]rehearse.Step, 1)})
+		s.WriteFile(t, "0004_note.up.sql", tt.sql)
+		planned := s.WithPolicy(tt.rule, &tt.backups).Plan(t, "migrate up 1 orders")
+
+		card := planned.View.Short.FormatText()
+		hasBackup := strings.Contains(string(planned.Plan), `"backup":"before"`)
+		if !strings.Contains(card, tt.want) || hasBackup != (tt.want == backupFirst) {
+			t.Errorf("%s: plan = %s\n%s\nwant %q", name, planned.Plan, card, tt.want)
+		}
+		if tt.sql == overwrite && strings.Contains(card, "no data loss") {
+			t.Errorf("%s: got a promise of no data loss:\n%s", name, card)
+		}
+		if planned.View.Verdict() > ops.OK || planned.View.Short.Verdict() > ops.OK {
+			t.Errorf("%s: got a warning:\n%s", name, planned.View.FormatText())
+		}
+	}
+}
