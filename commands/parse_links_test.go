@@ -60,6 +60,7 @@ func TestShortenedLinksAndMentionsInSQLAreRefused(t *testing.T) {
 			expectRefusal(t, fmt.Sprintf(line, shortenedLink), "is shortened")
 			expectRefusal(t, fmt.Sprintf(line, "thanks <@U0LEE|lee>"), "into a mention")
 			expectValueInSQL(t, fmt.Sprintf(line, "<http://shop.example|shop.example>"), "shop.example")
+			expectValueInSQL(t, fmt.Sprintf(line, "<https://a.example/x|a.example/x>"), "https://a.example/x")
 			expectValueInSQL(t, fmt.Sprintf(line, "&lt;@U0LEE&gt;"), "<@U0LEE>")
 		})
 	}
@@ -80,6 +81,7 @@ func TestMarkupThatHidesItsValueIsRefused(t *testing.T) {
 		"<https://a.example/long/path|a.example/lo…>":      "is shortened",
 		"<https://a.example/long/path|https://a.example/>": "is shortened",
 		"<https://a.example/Path|a.example/path>":          "is shortened",
+		"<https://a.example/x|http://a.example/x>":         "is shortened",
 		"<https://a.example|our site>":                     "is shortened",
 		"<ftp://a.example/long/path|a.example/[…]th>":      "is shortened",
 		"<mailto:ana@a.example|Ana>":                       "is shortened",
@@ -109,6 +111,18 @@ func TestOrdinaryLinksKeepTheirTypedText(t *testing.T) {
 		"<s3://bucket/key>":                                "s3://bucket/key",
 		"%[…]%":                                            "%[…]%",
 		"&lt;https://a.example/x|not made by Slack&gt; @a": "<https://a.example/x|not made by Slack> @a",
+	} {
+		t.Run(markup, func(t *testing.T) { expectValueInSQL(t, fmt.Sprintf(linesWithValue["run"], markup), want) })
+	}
+}
+
+func TestPastedAddressKeepsItsScheme(t *testing.T) {
+	for markup, want := range map[string]string{
+		"<https://a.example|a.example>":                   "https://a.example",
+		"<https://a.example/|a.example>":                  "https://a.example/",
+		"<https://a.example/?a&amp;b|a.example/?a&amp;b>": "https://a.example/?a&b",
+		"<https://a.example/%C3%BC|a.example/ü>":          "https://a.example/%C3%BC",
+		"<s3://bucket/key|bucket/key>":                    "s3://bucket/key",
 	} {
 		t.Run(markup, func(t *testing.T) { expectValueInSQL(t, fmt.Sprintf(linesWithValue["run"], markup), want) })
 	}

@@ -24,7 +24,7 @@ func (c CommandSet) ParseLine(line string) (command.BoundCall, error) {
 	}
 
 	markupErr := c.checkMarkupInSQL(line)
-	line = replaceLinks(line, slackLink.visibleText)
+	line = replaceLinks(line, slackLink.typedText)
 	if markupErr != nil {
 		return command.BoundCall{}, warnOfSecret(markupErr, script.Redact(line) != line)
 	}

@@ -27,6 +27,9 @@ var (
 	phoneSignsPattern    = lazyregexp.New(`[\s\p{Z}\p{Pd}()./]`)
 )
 
+// addedSchemes are those that Slack adds to a typed host, e-mail address or phone number.
+var addedSchemes = []string{"http://", "mailto:", "tel:"}
+
 // slackLink has the parts of <address|label>, with Slack's entities. The label may be empty.
 type slackLink struct{ address, label string }
 
@@ -37,12 +40,31 @@ func replaceLinks(line string, format func(slackLink) string) string {
 	})
 }
 
-func (s slackLink) visibleText() string { return cmp.Or(s.label, s.address) }
+// typedText returns what the person has typed or pasted, as far as the link shows it.
+func (s slackLink) typedText() string {
+	if s.hasLostScheme() && s.showsWholeAddress() {
+		return s.address
+	}
+	return cmp.Or(s.label, s.address)
+}
+
+// hasLostScheme reports whether the label lacks a scheme that Slack has not added, such as https://.
+func (s slackLink) hasLostScheme() bool {
+	return findScheme(s.label) == "" && !slices.Contains(addedSchemes, findScheme(s.address))
+}
+
+func findScheme(address string) string {
+	return strings.ToLower(leadingSchemePattern.FindString(address))
+}
 
 // showsWholeAddress is false if Slack has shortened the label, or if somebody has given the link another text.
 func (s slackLink) showsWholeAddress() bool {
+	if scheme := findScheme(s.label); scheme != "" && scheme != findScheme(s.address) {
+		return false
+	}
+
 	address := normalizeAddress(s.address)
-	label := normalizeAddress(s.visibleText())
+	label := normalizeAddress(cmp.Or(s.label, s.address))
 	if strings.HasPrefix(s.address, "tel:") {
 		return phoneSignsPattern.ReplaceAllString(address, "") == phoneSignsPattern.ReplaceAllString(label, "")
 	}
@@ -76,11 +98,11 @@ func (c CommandSet) checkMarkupInSQL(line string) error {
 	marked := slackMentionPattern.ReplaceAllString(line, "<${1}"+mentionMarker+">")
 	marked = replaceLinks(marked, func(link slackLink) string {
 		if link.showsWholeAddress() {
-			return link.visibleText()
+			return link.typedText()
 		}
 		return linkMarker + link.label
 	})
-	if marked == replaceLinks(line, slackLink.visibleText) {
+	if marked == replaceLinks(line, slackLink.typedText) {
 		return nil
 	}
 
