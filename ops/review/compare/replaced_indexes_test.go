@@ -106,3 +106,25 @@ func TestOnlyCompletePlansShowThatIndexIsReplaced(t *testing.T) {
 		})
 	}
 }
+
+func TestPlansShowReplacedIndexIfNamesAreKeywords(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	owner := connectAs(t, startServer(t), "app")
+
+	for _, name := range []string{`"row"`, `"position"`, `"timestamp"`, `"order"`, `"seatId"`, "name"} {
+		t.Run(name, func(t *testing.T) {
+			before := "CREATE TABLE seats (hall int, " + name + " int); CREATE INDEX old ON seats (" + name + ", hall)"
+			migration := "DROP INDEX old; CREATE INDEX new ON seats (hall, " + name + ")"
+			byName := `SELECT * FROM seats AS "values" WHERE ` + name + " = $1"
+
+			for statement, want := range map[string]bool{byName + " AND hall = $2": true, byName: false} {
+				report := compareMigration(t, owner, newRepeatingApplication(migration, statement), before, migration)
+				isReplaced := slices.Contains(report.ReplacedIndexes, "public.old")
+				if isReplaced != want || (len(report.LostIndexes) == 0) != want {
+					t.Errorf("%s: replaced = %t, lost = %v", statement, isReplaced, report.LostIndexes)
+				}
+			}
+		})
+	}
+}

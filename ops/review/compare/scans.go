@@ -94,10 +94,16 @@ func listScans(step *planNode, current scan) (scans []scan) {
 
 // hasColumn reports whether a condition of this scan uses a column of its table, followed by the suffix.
 func (s scan) hasColumn(condition, column, suffix string) bool {
-	alias := regexp.QuoteMeta(sqltree.QuoteIdentifier(s.alias))
-	name := regexp.QuoteMeta(sqltree.QuoteIdentifier(column) + suffix)
+	alias := newIdentifierPattern(s.alias)
+	name := newIdentifierPattern(column) + regexp.QuoteMeta(suffix)
 	isFound, _ := regexp.MatchString(`(^|[ (])(`+alias+`\.)?`+name+`($|[ ),:\[])`, condition)
 	return isFound
+}
+
+// newIdentifierPattern matches a name as EXPLAIN prints it. The server also quotes keywords that SQL allows as names,
+// such as "row" and "position". Which these are depends on its version.
+func newIdentifierPattern(name string) string {
+	return `(?:` + regexp.QuoteMeta(sqltree.QuoteIdentifier(name)) + `|"` + regexp.QuoteMeta(name) + `")`
 }
 
 // findIndex returns the zero index for a sequential scan.
