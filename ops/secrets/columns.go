@@ -12,6 +12,8 @@ var (
 
 	// secretName matches names in snake_case.
 	secretName = lazyregexp.New(ops.SecretNamePattern(ops.InColumnName) + `|(^|_)` + ops.SecretNamePattern(ops.AsColumnWord) + `(_|$)`)
+	// joinedTokenName matches names without a border before their last word, such as Payload's _verificationtoken.
+	joinedTokenName = lazyregexp.New(`token$`)
 	// descriptiveName matches columns that only describe a secret: token_type, api_key_id.
 	descriptiveName = lazyregexp.New(`_(id|type|name|prefix|scope|status|algorithm|by)$`)
 	// contentName matches columns that hold the content of their table, such as api_keys.key.
@@ -23,6 +25,9 @@ func IsNameOfSecretColumn(table, column string) bool {
 	column = toSnakeCase(column)
 	if contentName.MatchString(column) {
 		return secretName.MatchString(toSnakeCase(table))
+	}
+	if joinedTokenName.MatchString(column) {
+		return true
 	}
 	return secretName.MatchString(column) && !descriptiveName.MatchString(column)
 }

@@ -2,6 +2,7 @@ package secrets
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
@@ -81,7 +82,14 @@ func newSignInTable(name string, columns []Column) signInTable {
 }
 
 func (s signInTable) holdsSecretIn(column string) bool {
-	return pluginSecrets.MatchString(s.name+"."+column) || s.holdsSessionIn(column) || s.holdsChallengeIn(column)
+	isOfPlugin := pluginSecrets.MatchString(s.name + "." + column)
+	return isOfPlugin || s.holdsSaltedHashIn(column) || s.holdsSessionIn(column) || s.holdsChallengeIn(column)
+}
+
+// holdsSaltedHashIn hides hash beside salt, where Payload keeps a password. Its tables of versions add a prefix.
+func (s signInTable) holdsSaltedHashIn(column string) bool {
+	prefix, isHash := strings.CutSuffix(column, "hash")
+	return isHash && s.hasColumn(prefix+"salt")
 }
 
 // holdsSessionIn hides the id in Lucia's table, but not in those of Better Auth and Auth.js, which have a token.

@@ -68,7 +68,13 @@ func TestValuesThatSignInAreSecretAndTheirNeighboursAreNot(t *testing.T) {
 				"unconfirmed_email current_sign_in_ip sign_in_count#",
 			"sessions: id# !session_id data",
 		},
+		"Payload": {
+			"users: id# email !reset_password_token !salt !hash !_verificationtoken !api_key !api_key_index",
+			"_users_v: id# version_email !version_salt !version_hash !version__verificationtoken content_hash",
+			"media: id# filename hash",
+		},
 		"own code": {
+			"invitations: id !invitetoken tokenizer",
 			"users: id !login_code !otp# otp_attempts# pin_code# tokensUsed#",
 			"magic_links: !id email expires_at@",
 			"session: !sid !sess expire@",

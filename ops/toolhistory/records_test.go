@@ -18,6 +18,7 @@ func TestRecordsIncludeTheToolsTablesButNoDataWithTheirNames(t *testing.T) {
 		knexSQL:   "knex_migrations knex_migrations_lock",
 		sqitchSQL: "changes tags",
 		"CREATE TABLE migrations (id int, timestamp bigint, name text)":            "migrations",
+		"CREATE TABLE payload_migrations (id serial, name varchar, batch numeric)": "payload_migrations",
 		"CREATE TABLE migrations (id int, migration text, batch int)":              "migrations",
 		"CREATE TABLE migrations (id int, timestamp timestamptz, name text)":       "",
 		"CREATE TABLE migrations (id int, timestamp bigint, name text, bird text)": "",

@@ -141,6 +141,13 @@ var Tools = []Tool{
 		EntryColumns: "name",
 	},
 	{
+		Name:         "Payload",
+		Table:        "payload_migrations",
+		Columns:      "name batch",
+		EntryColumns: "name",
+		EntrySQL:     "nullif(format('%s', name), 'dev')", // marks a schema that was pushed without a migration
+	},
+	{
 		Name:          "TypeORM",
 		Table:         "migrations",
 		Columns:       "id timestamp:bigint name",

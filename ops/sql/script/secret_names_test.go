@@ -17,7 +17,8 @@ var namesByHidingPlaces = map[string]string{
 		pwd_hash userPwd passphrase PASSPHRASE passphrase_hash userPassphrase mypassphrase secret SECRET secret_hash
 		userSecret mysecret token TOKEN token_hash userToken api_key API_KEY api_key_hash userApiKey apikey APIKEY
 		apikey_hash userApikey myapikey access_key ACCESS_KEY access_key_hash userAccessKey accesstoken userAccesstoken
-		authtoken userAuthtoken sessiontoken userSessiontoken`,
+		authtoken userAuthtoken sessiontoken userSessiontoken mytoken myaccesstoken myauthtoken mysessiontoken idtoken
+		userIdtoken myidtoken`,
 	"text, column": `
 		secrets SECRETS secrets_hash userSecrets mysecrets tokens TOKENS tokens_hash userTokens api_keys API_KEYS
 		api_keys_hash userApiKeys apikeys APIKEYS apikeys_hash userApikeys myapikeys access_keys ACCESS_KEYS
@@ -25,8 +26,7 @@ var namesByHidingPlaces = map[string]string{
 	"SQL, column": `
 		private_key userPrivateKey credential userCredential mycredential credentials userCredentials mycredentials`,
 	"text, SQL": `
-		mypwd mytoken myapi_key myaccess_key accesskey ACCESSKEY accesskey_hash userAccesskey myaccesskey myaccesstoken
-		myauthtoken mysessiontoken idtoken userIdtoken myidtoken`,
+		mypwd myapi_key myaccess_key accesskey ACCESSKEY accesskey_hash userAccesskey myaccesskey`,
 	"column": `
 		pass PASS pass_hash userPass private_keys userPrivateKeys pin userPin salt userSalt otp userOtp totp userTotp
 		jwt userJwt signing_key userSigningKey encryption_key userEncryptionKey license_key userLicenseKey ssh_keys
