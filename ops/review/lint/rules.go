@@ -213,7 +213,7 @@ var rules = []rule{
 	newStatementRule("triggers-off", OtherHarm, Severe, checkTriggersOff,
 		"PostgreSQL then checks no foreign keys for new rows."),
 	newStatementRule("password-in-file", OtherHarm, Severe, checkSecretInFile,
-		"It stays in the repository's history and in the server's log. dbbot hides it in messages."),
+		"It stays in the repository's history and in the server's log. Messages can show it, too."),
 
 	newTableRule("seen-in-rehearsal", Blocks, Warning, checkUnforeseenLocks,
 		"The statement does not show this. A function, a trigger or a block caused it."),

@@ -1,6 +1,9 @@
 package lint
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestServiceRoleGainsNothingThroughOwnersRights(t *testing.T) {
 	function := func(security string) string {
@@ -40,5 +43,13 @@ func TestHashOfRandomSecretIsNoSecret(t *testing.T) {
 		if got := listWarnedRules("", sql); got != want {
 			t.Errorf("%s: got the warnings %q, want %q", sql, got, want)
 		}
+	}
+}
+
+func TestFindingAboutSecretDoesNotPromiseToHideIt(t *testing.T) {
+	const sql = "SELECT post('https://hooks.example/in/7c1e94b05fa83d62', 'Bearer ' || '7c1e94b05fa83d62e0b7419ac')"
+	findings := findingsOfRule("password-in-file", checkFiles(sampleFacts(), sql))
+	if len(findings) != 1 || strings.Contains(findings[0].Why, "hides") {
+		t.Errorf("got %s, want one finding without a promise", formatFindings(findings))
 	}
 }

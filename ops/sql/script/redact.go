@@ -14,7 +14,7 @@ var secretNamePattern = ops.SecretNamePattern(ops.InSQL) + `(?:_?(?:hash|digest|
 var secretName = lazyregexp.New(`(?i)` + secretNamePattern + `"?$`)
 
 // secretNameParts are in all secret names. To search for them is much faster than the pattern.
-var secretNameParts = append(ops.ListSecretNames(ops.InSQL), "pass", "-key")
+var secretNameParts = append(ops.ListSecretNames(ops.InSQL), "pass", "-key", "bearer")
 
 func mayContainSecretName(text string) bool {
 	lower := strings.ToLower(text)
@@ -70,9 +70,10 @@ func redactCode(sql string, nesting int) string {
 		case kind == ops.SQLString:
 			mask := ""
 			isValueOfPair := previous == "," && isSecretPair(previousString, token)
+			isBearerToken := isAppendedToBearer(sql[:offset], token)
 			if followsSecretName && !beginsConcatenation(rest) {
 				mask = "***"
-			} else if isValueOfPair || isWrittenSecret(offset) || nesting >= maxStringNesting {
+			} else if isValueOfPair || isBearerToken || isWrittenSecret(offset) || nesting >= maxStringNesting {
 				mask = "'***'"
 			}
 			b.WriteString(redactString(token, previous, mask, nesting))
@@ -112,6 +113,18 @@ func isSecretPair(name, value string) bool {
 
 	isPassword := passwordWord.MatchString(value) && strings.ContainsAny(value, "0123456789") && strings.ContainsAny(value, "!#$&*@^")
 	return isPassword || randomValue.MatchString(value)
+}
+
+// bearerToken has the length from which a token is also hidden inside one string.
+var bearerToken = lazyregexp.New(`^'[\w.~+/=-]{16,}'$`)
+
+// isAppendedToBearer reports whether a string is the token in 'Bearer ' || '…'.
+func isAppendedToBearer(sqlBefore, value string) bool {
+	const prefix = "'bearer '"
+	before, isAppended := strings.CutSuffix(strings.TrimSpace(sqlBefore), "||")
+	before = strings.TrimSuffix(strings.TrimSpace(before), "::text")
+	ending := before[max(0, len(before)-len(prefix)):]
+	return isAppended && strings.EqualFold(ending, prefix) && bearerToken.MatchString(value)
 }
 
 // tokensBeforeValue may stand between a name and its value: token = 'x', key => 'x', secret text := 'x', PASSWORD U&'x'.

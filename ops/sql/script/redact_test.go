@@ -22,6 +22,8 @@ func TestRedactHidesSecretsAndKeepsOtherSQL(t *testing.T) {
 		"SELECT dblink_connect('postgres://u:hunter2@h/d')",
 		"SELECT jsonb_build_object('Content-Type', 'text/plain', 'x-cron-key', '7c1e94b0hunter25fa83d62e0')",
 		"SELECT cron.schedule('a', '* * * * *', $$ SELECT f(json_build_object('apikey', '7c1e94b0hunter25fa83d62e0')) $$)",
+		"SELECT jsonb_build_object('Authorization', 'Bearer ' || '7c1e94b0hunter25fa83d62e0')",
+		"DO $$ BEGIN PERFORM post('bearer '::text\n||'7c1e94b0.hunter2-5fa83d62e0'); END $$",
 		"SELECT set_config('app.webhook_secret', '7c1e94b0hunter25fa83d62e0', false)",
 		"CREATE ROLE a PASSWORD 'hunter2", // no end
 		"INSERT INTO users (name, password_hash) VALUES ('ana', 'hunter2'), ('ben', crypt('hunter2', gen_salt('bf'))), ('lee', 'hunter2'::text), ('mia', 'x' || E'hunter2')",
