@@ -91,6 +91,7 @@ var rules = []rule{
 	{"no-row-security", ops.Warning, (*review).checkExposedRows, ""},
 	{"grants", ops.Warning, (*review).checkGrants, newAccessText},
 	{"grants-missing", ops.Critical, (*review).checkMissingGrants, "Code that needs these privileges fails."},
+	{"grants-missing", ops.Warning, (*review).checkGrantsOfAPI, ""},
 	{"changed-access", ops.Warning, (*review).checkTriedRows, ""}, // it omits what the others have found
 }
 
@@ -194,6 +195,9 @@ func (r *review) addFinding(f Finding, cause Statement) {
 	if f.Message != "" {
 		f.Rule, f.Cause = r.rule.name, cause
 		f.Severity, f.Why = cmp.Or(f.Severity, r.rule.severity), cmp.Or(f.Why, r.rule.why)
+		if f.Rule != "grants-missing" && r.dependsOnAssumedGrants(f.Table) {
+			f.Why = strings.TrimSpace(f.Why + " This applies if the project still grants new tables to its API.")
+		}
 		r.findings = append(r.findings, f)
 	}
 }

@@ -67,6 +67,12 @@ func (r *review) findOpenTable(o changedObject, definition Statement) Finding {
 	if containsOnly(roles, func(role string) bool { return r.after.HasGrant(role, "UPDATE", o.After) }) {
 		verbs = "read and write"
 	}
+	if r.dependsOnAssumedGrants(o.Key) {
+		f.Why = "So " + formatRoleList(roles) + " may " + verbs + " all rows."
+		f.Plural = NewPlural("Row security is off for the new tables", f.Why, schema.DisplayName(o.Key))
+		return f.withMessage("The new table %s has no row security.", schema.DisplayName(o.Key))
+	}
+
 	opening := formatRoleList(roles) + " can " + verbs + " all rows of the new tables"
 	f.Plural = NewPlural(opening, strings.TrimSpace("They have no row security. "+f.Why), schema.DisplayName(o.Key))
 	return f.withMessage("%s can %s all rows of the new table %s. It has no row security.", formatRoleList(roles), verbs, schema.DisplayName(o.Key))

@@ -232,7 +232,9 @@ func (r *review) checkMissingGrants() {
 		name := schema.DisplayObject(o.Key)
 
 		commonGrants, others := r.findCommonGrants(o)
-		commonGrants = ops.Filter(commonGrants, func(g schema.Grant) bool { return !ownership.IsServiceRole(g.Role) })
+		commonGrants = ops.Filter(commonGrants, func(g schema.Grant) bool {
+			return !ownership.IsServiceRole(g.Role) && !r.isOfAPI(g.Role) // checkGrantsOfAPI judges these
+		})
 		if roles, sql := r.findMissingGrants(o, commonGrants); roles != "" {
 			f := Finding{Severity: ops.Warning, Why: "Code that connects with this role cannot use it.", SaferSQL: sql}
 			add(f, "%s has no rights on %s, but on all %s.", roles, name, others)
@@ -252,7 +254,8 @@ func (r *review) checkMissingGrants() {
 			continue
 		}
 
-		if roles, sql := r.findMissingGrants(o, o.Before.Grants); roles != "" {
+		if roles, _ := r.findMissingGrants(o, o.Before.Grants); roles != "" {
+			sql := r.adviseFormerGrants(o)
 			add(Finding{Effect: LostPrivileges, SaferSQL: sql}, "%s is recreated without the privileges of %s.", name, roles)
 		}
 		if o.Before.HasRowSecurity && !o.After.HasRowSecurity {
@@ -283,15 +286,19 @@ func (r *review) findCommonGrants(o changedObject) (_ []schema.Grant, others str
 	return nil, ""
 }
 
-// findMissingGrants omits the grants that the plan revokes on purpose, and MAINTAIN, which applications do not need.
-func (r *review) findMissingGrants(o changedObject, expected []schema.Grant) (roles, grantSQL string) {
-	var revoked []schema.Grant
-	for _, change := range r.State.AccessChanges(o.Key) {
+// listRevokedGrants returns what the plan revokes on an object.
+func (r *review) listRevokedGrants(key string) (revoked []schema.Grant) {
+	for _, change := range r.State.AccessChanges(key) {
 		if s := r.Statements[change.Statement]; s.Tag == "REVOKE" {
 			revoked = append(revoked, r.State.ParseGrants(s.Node.GetGrantStmt())...)
 		}
 	}
+	return revoked
+}
 
+// findMissingGrants omits the grants that the plan revokes on purpose, and MAINTAIN, which applications do not need.
+func (r *review) findMissingGrants(o changedObject, expected []schema.Grant) (roles, grantSQL string) {
+	revoked := r.listRevokedGrants(o.Key)
 	rights := map[string][]string{}
 	for _, g := range expected {
 		if g.Role == schema.OtherRoles || g.Right == "MAINTAIN" || slices.Contains(revoked, g) || r.after.HasRight(g.Role, g.Right, o.After) {

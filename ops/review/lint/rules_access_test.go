@@ -240,7 +240,7 @@ func expectAccessFindings(t *testing.T, cases []accessCase) {
 	t.Helper()
 	for _, test := range cases {
 		t.Run(test.name, func(t *testing.T) {
-			findings := CheckHistory([]ParsedStep{parseStep(accessHistory)}, [][]ParsedStep{{parseStep(test.sql)}}, schema.FolderFacts(true))
+			findings := checkAfterHistory(factsWithOldDefaults(), accessHistory, test.sql)
 			var lines []string
 			for _, rule := range access.RuleNames() {
 				for _, f := range findingsOfRule(rule, findings) {

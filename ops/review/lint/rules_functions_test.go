@@ -10,7 +10,7 @@ import (
 // listWarnedRules checks a file at Supabase after the migrations in history, and returns the rules of its warnings.
 func listWarnedRules(history, sql string) string {
 	var names []string
-	for _, f := range CheckHistory([]ParsedStep{parseStep(history)}, [][]ParsedStep{{parseStep(sql)}}, schema.FolderFacts(true)) {
+	for _, f := range checkAfterHistory(factsWithOldDefaults(), history, sql) {
 		if f.Level != Note {
 			names = append(names, f.Rule)
 		}

@@ -24,7 +24,7 @@ func expectWarnings(t *testing.T, history string, wantBySQL map[string]string) {
 	t.Helper()
 	for sql, want := range wantBySQL {
 		var messages []string
-		for _, f := range CheckHistory([]ParsedStep{parseStep(history)}, [][]ParsedStep{{parseStep(sql)}}, schema.FolderFacts(true)) {
+		for _, f := range checkAfterHistory(factsWithOldDefaults(), history, sql) {
 			if f.Level != Note {
 				messages = append(messages, f.Message)
 			}
@@ -232,7 +232,7 @@ func TestFileCanAllowPrivateColumnAtStatementThatExposesIt(t *testing.T) {
 	history := createProtected("users", "id uuid", "FOR SELECT USING (true)") + createProtected("leads", "email text, is_listed bool")
 
 	for _, sql := range []string{"ALTER TABLE users ADD email text", "CREATE POLICY p ON leads FOR SELECT USING (is_listed)"} {
-		findings := CheckHistory([]ParsedStep{parseStep(history)}, [][]ParsedStep{{parseStep(allow + sql + later)}}, schema.FolderFacts(true))
+		findings := checkAfterHistory(factsWithOldDefaults(), history, allow+sql+later)
 		if WorstUnallowedLevel(findings) == Warning || len(findingsOfRule("allow", findings)) > 0 {
 			t.Errorf("%s: got %s, want only allowed warnings", sql, formatFindings(findings))
 		}
@@ -371,7 +371,7 @@ func TestSummaryOfLostAccessNamesOnlyRolesThatLoseIt(t *testing.T) {
 			"authenticated loses access to cities (read)", "authenticated loses access to towns (delete)",
 		},
 	} {
-		findings := CheckHistory([]ParsedStep{parseStep(accessHistory)}, [][]ParsedStep{{parseStep(sql)}}, schema.FolderFacts(true))
+		findings := checkAfterHistory(factsWithOldDefaults(), accessHistory, sql)
 		got := ops.Map(findings, func(f Finding) string { return f.Plural.Opening + " " + strings.Join(f.Plural.Names, ", ") })
 		if !slices.Equal(got, want) {
 			t.Errorf("%s: got %q, want %q", sql, got, want)

@@ -148,6 +148,16 @@ func StartSupabase(tb testing.TB) Server {
 	return SetUpSupabase(tb, clustertest.Start(tb, addCommonSettings(nil))).addPooler(tb, supavisorPoolTTL)
 }
 
+// StopDefaultGrants gives a project at Supabase the default privileges that it has since October 2026: new tables get
+// no grants for the API, and older ones keep theirs. Source: Supabase's changelog 45329.
+func (s Server) StopDefaultGrants(tb testing.TB) {
+	tb.Helper()
+	const revoke = "ALTER DEFAULT PRIVILEGES FOR ROLE postgres IN SCHEMA public REVOKE "
+	const roles = " FROM anon, authenticated, service_role"
+	clustertest.Exec(tb, s.SuperuserURL(),
+		revoke+"SELECT, INSERT, UPDATE, DELETE ON TABLES"+roles, revoke+"USAGE, SELECT ON SEQUENCES"+roles)
+}
+
 // StartDurableSupabase is StartSupabase with durableSettings.
 func StartDurableSupabase(tb testing.TB) Server {
 	tb.Helper()

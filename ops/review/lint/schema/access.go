@@ -21,6 +21,7 @@ type Access struct {
 	Grants []Grant // including those of the owner
 	// ImplicitGrants are rights that no GRANT on the object gives, for example DROP, POLICY, and those on single columns.
 	ImplicitGrants []Grant
+	AssumedGrants  []Grant // those of Grants that come only from Facts.AssumedGrants
 	Policies       []Policy
 	Options        []string // the options of a view that are on, for example "security_invoker"
 
@@ -131,6 +132,9 @@ func (s *State) trackCreatedRelation(n *pg.Node, created *pg.RangeVar) {
 	s.created[key] = !n.GetCreateSeqStmt().GetIfNotExists() // with IF NOT EXISTS, the sequence may have existed before
 	schema, _ := SplitKey(key)
 	access.Grants = s.defaultGrants("", schema)
+	if schema == "public" {
+		access.AssumedGrants = s.AssumedGrants
+	}
 	s.access.set(key, access)
 }
 
@@ -243,6 +247,7 @@ func (s *State) trackDefaultPrivileges(n *pg.AlterDefaultPrivilegesStmt) {
 	changed := DefaultGrants{Kind: objectKinds[action.GetObjtype()], Role: s.session.role, Grants: s.ParseGrants(action)}
 	if action.GetIsGrant() {
 		s.DefaultGrants = append(slices.Clone(s.DefaultGrants), changed)
+		s.AssumedGrants = removeGrants(s.AssumedGrants, changed.Grants)
 		return
 	}
 
@@ -346,6 +351,7 @@ func (s *State) trackGrantOrRevoke(g *pg.GrantStmt) {
 			onTable := cloneWithout(grants, isOnColumns)
 			a.Grants = append(cloneWithout(a.Grants, func(existing Grant) bool { return slices.Contains(onTable, existing) }), onTable...)
 			a.ImplicitGrants = slices.Concat(a.ImplicitGrants, ops.Filter(grants, isOnColumns))
+			a.AssumedGrants = removeGrants(a.AssumedGrants, onTable)
 		})
 	}
 	for _, o := range g.GetObjects() {

@@ -26,12 +26,14 @@ type Facts struct {
 	Superuser         bool     // the role that applies the migrations is a superuser
 	BypassRLSRoles    []string // roles to which row security never applies, besides superusers
 	Extensions        []string // installed extensions
-	ExposesNewTables  bool     // new tables are reachable from outside unless row security is on, as at Supabase
+	ExposesNewTables  bool     // Supabase's API reaches tables from outside, as far as grants and policies allow
 
 	RowSecurityTrigger string // an event trigger that may turn on the row security of new tables
 
 	Members       map[string][]string // by role: the roles that have its rights, too
 	DefaultGrants []DefaultGrants
+	// AssumedGrants are the default grants on tables in the schema public that the database may lack, see FolderFacts.
+	AssumedGrants []Grant
 	// CommonGrants are the grants that all tables of a schema have, by schema, and those of all its functions,
 	// by "function " and schema.
 	CommonGrants map[string][]Grant

@@ -18,8 +18,9 @@ var otherRoleGrants = ops.Map(RowPrivileges, func(right string) Grant {
 	return Grant{Role: OtherRoles, Right: right}
 })
 
-// FolderFacts returns what is known about a database if only the migrations are known. At Supabase, everybody can reach new tables and
-// functions from outside.
+// FolderFacts returns what is known about a database if only the migrations are known. At Supabase, everybody can
+// reach new functions from outside. New tables got grants too until October 2026, and a project can keep that default.
+// So these grants count for what a file exposes, but not for what the application needs.
 func FolderFacts(isSupabase bool) Facts {
 	if !isSupabase {
 		return Facts{Role: "the owner"}
@@ -34,8 +35,21 @@ func FolderFacts(isSupabase bool) Facts {
 			}
 		}
 		f.DefaultGrants = append(f.DefaultGrants, d)
+		if kind == "" {
+			f.AssumedGrants = d.Grants
+		}
 	}
 	return f
+}
+
+// WithoutAssumedGrants returns the access to a new relation under Supabase's present defaults.
+func (a Access) WithoutAssumedGrants() Access {
+	a.Grants = removeGrants(a.Grants, a.AssumedGrants)
+	return a
+}
+
+func removeGrants(grants, removed []Grant) []Grant {
+	return cloneWithout(grants, func(g Grant) bool { return slices.Contains(removed, g) })
 }
 
 // BeginPlan forgets what earlier migrations changed, so that their objects count as existing ones. It visits only the
