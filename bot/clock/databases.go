@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dbbot/dbbot/bot"
-	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations"
+	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/audit"
@@ -194,9 +194,7 @@ func (s *Scheduler) observeReleases(ctx context.Context, target ops.Target) []pr
 
 	switch {
 	case len(findings) > 0:
-		observation.Summary, observation.Consequence = findings[0].Title+": "+findings[0].Summary, findings[0].Why
-		observation.Fix = "Run the migration, or roll the release back."
-		observation.Suggestion = &ops.Suggestion{Name: "Request migration", Call: command.MigrateUpInfo.DatabaseCall(target.Database)}
+		observation = releases.DescribeUnmigratedRelease(target.Database, findings[0])
 	case err != nil:
 		return nil
 	}

@@ -136,7 +136,8 @@ func (h holdCheck) isCardExpected() bool {
 		release.OvertakenFile, release.IgnoredFile, release.EditedFile, release.RevertedMigration,
 		release.ReusedVersion, release.MissingFile, release.FaultyFolder, release.MissingFolder, release.ToolMigration,
 	}
-	if cause.Request.HasEnded() || slices.Contains(holdsWithoutCards, cause.Hold) {
+	needsPerson := cause.Request.HasEnded() || cause.Next == release.ReplaceUndone
+	if needsPerson || slices.Contains(holdsWithoutCards, cause.Hold) {
 		return false
 	}
 	return h.now.Sub(h.told.UnexplainedSince) < maxCardDelay
@@ -164,6 +165,7 @@ func (h holdCheck) findOtherExplanation(ctx context.Context) (m statedb.Message,
 		release.PendingMigration, release.FailedMigration, release.FaultyFolder, release.RepeatedMigration,
 	}
 	switch {
+	case cause.Next == release.ReplaceUndone: // no offer has these files alone
 	case offer.Task != "" && slices.Contains(holdsWithOffers, cause.Hold):
 		return offer.Message, cause.Hold == release.PendingMigration, nil
 	case cause.Hold == release.MissingMigration:

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/release"
@@ -99,6 +100,9 @@ func (h holdCheck) findRecentOvertakenNotice(ctx context.Context) (statedb.Messa
 
 func (h holdCheck) storeNotice(ctx context.Context, notice holdNotice) error {
 	view := releases.HeldReleasesView(h.target, h.queue, h.mentionAuthors(ctx))
+	if cause := h.queue.Cause; cause.Next == release.ReplaceUndone {
+		view.Lead = migrations.DescribeWhoUndid(ctx, h.state, cause.Undone)
+	}
 	if err := h.postOrUpdateNotice(ctx, h.state, h.target, notice.Key, view, audit.DeploymentWaiting); err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/checks"
 	"github.com/dbbot/dbbot/ops/postgres/errorcause"
@@ -58,6 +59,10 @@ func TestMissingTableLeadsToPendingMigrations(t *testing.T) {
 
 	database.PendingMigrations = 2
 	expectFirstAnswer(t, "pending", diagnose(`relation "carts" does not exist`, database), "2 migrations are pending", "migrate plan orders")
+
+	database.UndoneMigrations = []migrate.UndoneMigration{{Name: "3_b", Request: 7}, {Name: "4_c", Request: 7}}
+	expectFirstAnswer(t, "undone", diagnose(`relation "carts" does not exist`, database),
+		"Request #7 has undone 3_b, 4_c.", "Revert their commits")
 }
 
 func TestTimeoutLeadsToLoad(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/errorcause"
 	"github.com/dbbot/dbbot/ops/postgres/explain"
@@ -27,6 +28,7 @@ type Database struct {
 
 	KnowsMigrations   bool // dbbot has compared the database with its migration folder
 	PendingMigrations int
+	UndoneMigrations  []migrate.UndoneMigration // among the pending ones
 	SuspendsWhenIdle  bool
 }
 

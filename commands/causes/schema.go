@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/causes/errorfacts"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/catalog"
 	"github.com/dbbot/dbbot/ops/postgres/errorcause"
@@ -32,6 +33,12 @@ func (i inquiry) addMigrationAdvice(missing evidence) evidence {
 	missing.fix = answer.Textf("Apply the migration that creates it, or deploy code that does not use it.")
 
 	switch {
+	case len(i.UndoneMigrations) > 0 && len(i.UndoneMigrations) == i.PendingMigrations:
+		missing.weight = provesCause
+		missing.text = answer.Textf("%v %s", missing.text, migrations.DescribeUndo(i.UndoneMigrations))
+		missing.fix = answer.PlainText("If the live code needs what was undone, roll the release back. " +
+			migrations.AdviseOnUndone(i.PendingMigrations))
+		missing.buttons = []answer.Button{command.MigrateStatusInfo.Button(i.target())}
 	case i.PendingMigrations > 0:
 		missing.weight = provesCause
 		verb := ops.Plural(i.PendingMigrations, "is", "are")

@@ -58,7 +58,7 @@ func DescribeHold(d release.Decision) string {
 		}
 		return names + has + " already run, and a revert does not undo that. " + effect
 	case release.PendingMigration:
-		return answer.JoinNonEmpty(" ", describeReleaseRequest(d.Request), names+has+" not run.")
+		return describePendingHold(d, names+has+" not run.")
 	case release.MissingMigration:
 		return ModelCheck{Missing: d.Names}.DescribeProblem()
 	case release.NoCommit:
@@ -79,6 +79,14 @@ func DescribeHold(d release.Decision) string {
 		return "Its commit is not based on the live commit."
 	}
 	return "A newer version of dbbot holds it."
+}
+
+// describePendingHold replaces the sentence about the pending files if all of them were undone.
+func describePendingHold(d release.Decision, pending string) string {
+	if len(d.Undone) == len(d.Names) {
+		pending = ""
+	}
+	return answer.JoinNonEmpty(" ", describeReleaseRequest(d.Request), pending, DescribeUndo(d.Undone))
 }
 
 func describeReleaseRequest(r release.Request) string {

@@ -92,6 +92,7 @@ func (t Tools) CheckMergedMigrations(
 	if steps, err := planUpSteps(s.Status, now); err == nil {
 		m.Due = ops.Map(steps, func(s migrate.Step) migrate.Migration { return s.Migration })
 	}
+	m.Due = s.Status.OmitHeld(m.Due)
 
 	m.Fingerprint = fmt.Sprintln(m.Commit.ID, m.CurrentVersion, migrate.Names(m.Due), s.Status.Failed, m.WaitReason, m.ReleaseIsLive)
 	return m, nil
@@ -102,9 +103,10 @@ func (m MergedMigrations) HasOnlyDeferred() bool {
 	return m.ReleaseIsLive && len(m.status.DeferredMigrations()) == len(m.Due)
 }
 
-// FindMerge finds out who merged the due migrations. It names no merger while a failed migration needs attention.
+// FindMerge finds out who merged the due migrations. It names no merger while a failed migration needs attention,
+// or if one of them was undone, because only a person may ask for that again.
 func (t Tools) FindMerge(ctx context.Context, m MergedMigrations) (migrate.Merge, error) {
-	if len(m.status.Failed) > 0 {
+	if len(m.status.Failed)+len(m.status.ListUndone(m.Due)) > 0 {
 		return migrate.Merge{Commit: m.Commit}, nil
 	}
 	return t.Databases[m.Target.Database].Migrations.FindMerge(ctx, m.set, m.Due)

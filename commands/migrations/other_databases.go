@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
 )
 
@@ -71,7 +72,11 @@ func (m migrationPreview) describeRunOn(other otherDatabase) (ops.Severity, answ
 		name := s.Step.Migration.Name
 		hasFailed := slices.Contains(other.status.Failed, name) || slices.Contains(other.status.Failed, other.status.RecordedVersion(s.Step.Migration))
 		run, wasRecorded := findLastRun(other.recordedSteps, name)
+		undo, isUndone := other.status.FindUndo(s.Step.Migration)
 		switch {
+		case isUndone:
+			request := approval.RequestID(undo.Request)
+			return ops.Warning, answer.Textf("has undone %v with request %s.", answer.LiteralName(name), request)
 		case hasFailed:
 			return ops.Warning, answer.Textf("has failed at %v.", answer.LiteralName(name))
 		case slices.Contains(other.status.Edited, name):

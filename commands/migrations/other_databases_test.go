@@ -35,6 +35,7 @@ func TestCardForProductionSaysWhatStagingHasRun(t *testing.T) {
 		return stagingMigrator{history: migrate.History{Tool: migrate.GolangMigrate, Rows: []migrate.HistoryRow{row}, RecordedSteps: runs}}
 	}
 	run := migrate.RecordedStep{Name: "0004_gifts", Sum: fmt.Sprintf("%x", sha256.Sum256([]byte(sql))), From: "3", At: Noon, Took: 40 * time.Millisecond}
+	undo := migrate.RecordedStep{Request: 7, Name: run.Name, Sum: run.Sum, Down: true}
 	otherRun := run
 	otherRun.Sum = strings.Repeat("0", 64)
 
@@ -48,6 +49,7 @@ func TestCardForProductionSaysWhatStagingHasRun(t *testing.T) {
 		{history(migrate.HistoryRow{Version: "3"}), "has not applied this file.", ops.OK},
 		{history(migrate.HistoryRow{Version: "4", Dirty: true}), "has failed at 0004_gifts.", ops.Warning},
 		{history(migrate.HistoryRow{Version: "4"}, otherRun), "has run another version of 0004_gifts.", ops.Warning},
+		{history(migrate.HistoryRow{Version: "3"}, run, undo), "has undone 0004_gifts with request #7.", ops.Warning},
 		{stagingMigrator{err: &ops.Error{Message: "staging is down."}}, "could not be read: staging is down.", ops.OK},
 	} {
 		s := NewMigrationFixture(t, migrate.GolangMigrate, map[string]string{

@@ -92,7 +92,7 @@ func (t Tools) previewAndRehearseMigration(
 	if err != nil {
 		return a, err
 	}
-	wanted, err = t.excludeMigrationsAwaitingRelease(ctx, a.DatabaseMigrations, wanted)
+	wanted, err = t.limitToDueMigrations(ctx, a.DatabaseMigrations, wanted)
 	if err != nil {
 		return a, err
 	}
@@ -108,6 +108,7 @@ func (t Tools) previewAndRehearseMigration(
 	a.appliedCopies = a.Status.FindAppliedCopies(ops.Map(a.steps, func(s apply.PreparedStep) migrate.Step {
 		return s.Step
 	}))
+	a.undone = t.readUndoneFiles(ctx, a.DatabaseMigrations, listUpMigrations(a.steps))
 	a.drift, a.driftErr = session.ReadDrift(ctx)
 
 	request := review.Request{

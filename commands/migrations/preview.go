@@ -120,7 +120,7 @@ func (m MigrationPlan) prepareStepsIfUnchanged(set migrate.MigrationSet) ([]appl
 // severity is the verdict of the plan: that of the review, unless the folder or another database gives a worse one.
 func (m migrationPreview) severity() ops.Severity {
 	worst := m.Verdict()
-	if len(m.Status.BranchConflicts())+len(m.appliedCopies) > 0 {
+	if len(m.Status.BranchConflicts())+len(m.appliedCopies)+len(m.undone.list) > 0 {
 		worst = max(worst, ops.Warning)
 	}
 	for _, f := range m.checkMerge() {

@@ -164,6 +164,8 @@ func (m migrationChange) createRecoveryPointAndMigrate(
 		view.AddSections(m.tools.migrationRepairSection(ctx, plan.Alias))
 	} else if !plan.Steps[0].Down {
 		m.tools.addWaitingReleases(ctx, &view, request.Target)
+	} else {
+		m.tools.addAdviceAfterUndo(&view, request.Target, files.Set, plan)
 	}
 
 	changedNothing := len(report.FinishedSteps) == 0 && report.Failure != nil && report.Failure.NothingRemains

@@ -41,6 +41,8 @@ type DatabaseMigrations struct {
 
 	watched watched.Record // only after readWatchedMigrations
 
+	undone undoneFiles // only in plans and in the status
+
 	holds []acceptableHold // only for an acceptance
 }
 
@@ -212,6 +214,9 @@ func (m MigrationState) Finding() ops.Finding {
 		f.Severity, f.Summary = ops.Warning, "older than the version and never applied: "+answer.JoinNames(s.OutOfOrder)
 	case len(s.Pending) > 0:
 		f.Severity, f.Summary = ops.Warning, ops.FormatCount(len(s.Pending), "migration")+" pending"
+		if undone := s.ListUndone(s.Pending); len(undone) > 0 {
+			f.Summary += ". " + DescribeUndo(undone) + " " + strings.TrimSuffix(AdviseOnUndone(len(undone)), ".")
+		}
 		if unrunnable := (DatabaseMigrations{Status: s}).unrunnableSection(); unrunnable != nil {
 			f.Severity, f.Summary = unrunnable.Severity, f.Summary+", and cannot run: "+unrunnable.Summary.String()
 		}

@@ -24,6 +24,7 @@ func StatusCommand(t Tools) command.Command {
 		if !t.Databases[s.Target.Database].HasMigrations() {
 			return s.buildWatchedStatusView(), nil
 		}
+		s.undone = t.readUndoneFiles(ctx, s, s.Status.Pending)
 		view := t.dropOrphanedDatabasesAndReport(ctx, s.Target, s.statusView(asker, t.runningMigrationSection(ctx, s)))
 		view.Short = s.shortStatusView(view)
 		return view, nil
@@ -67,7 +68,7 @@ func (d DatabaseMigrations) statusView(asker command.Asker, running *answer.Sect
 		view.AddWithSeverity(d.alreadyRanSection(asker, renamed))
 	}
 
-	view.AddWithSeverity(d.unrunnableSection(), d.driftSection())
+	view.AddWithSeverity(d.unrunnableSection(), d.undoneSection(), d.driftSection())
 	addList("not_in_the_folder", "Not in the folder", ops.Warning, v.MissingFromFolder, d.explainMissingFiles())
 
 	advice := d.Set.Tool.Definition().Advice

@@ -154,6 +154,7 @@ func (t Tools) readErrorDatabase(ctx context.Context, asker command.Asker, paste
 		Status: status.Status, Facts: facts, Plan: plan, Problems: report.ListProblems(), ProblemSections: report.ProblemSections(),
 		KnowsMigrations:   status.Migrations.Configured && status.Migrations.Finding().Severity != ops.Unknown,
 		PendingMigrations: len(status.Migrations.Status.Pending),
+		UndoneMigrations:  status.Migrations.Status.ListUndone(status.Migrations.Status.Pending),
 		SuspendsWhenIdle:  t.Databases[target.Database].SuspendsWhenIdle,
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrate/watched"
 	"github.com/dbbot/dbbot/ops/platform/sentry"
@@ -282,6 +283,9 @@ func (s SchemaHistory) findMigrationBehindError(message string) (migration, effe
 	}
 	for _, m := range s.migrations.Status.Pending {
 		if missing != nil && m.Up != nil && compileCreatePattern(missing[1], missing[3]).Match(m.Up.SQL) {
+			if undo, isUndone := s.migrations.Status.FindUndo(m); isUndone {
+				return m.Name, "was undone by request " + approval.RequestID(undo.Request).String(), true
+			}
 			return m.Name, notRunYetText, true
 		}
 	}

@@ -3,12 +3,15 @@ package releases
 import (
 	"cmp"
 	"context"
+	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
+	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/release"
 )
 
@@ -32,7 +35,7 @@ func (t Tools) FindUnmigratedReleases(ctx context.Context, target ops.Target) (f
 				return t.readLiveBuild(ctx, target, d)
 			})
 			if check.Err == nil && !check.HasRun {
-				findings = append(findings, newUnmigratedReleaseFinding(releases, d, check.Missing))
+				findings = append(findings, newUnmigratedReleaseFinding(releases, d, check))
 			}
 			readError = cmp.Or(check.Err, readError)
 		}
@@ -53,7 +56,10 @@ func (t Tools) readLiveBuild(ctx context.Context, target ops.Target, live vercel
 	return t.newReader(target).ReadLiveCommit(ctx, live.Commit.SHA)
 }
 
-func newUnmigratedReleaseFinding(releases command.AppDeployments, d vercel.Deployment, missing []string) ops.Finding {
+func newUnmigratedReleaseFinding(
+	releases command.AppDeployments, d vercel.Deployment, check release.Reading,
+) ops.Finding {
+	missing := check.Missing
 	state := " is live"
 	if d.IsRolling {
 		state += " for some visitors"
@@ -66,5 +72,29 @@ func newUnmigratedReleaseFinding(releases command.AppDeployments, d vercel.Deplo
 		Why: "Its code may need columns that do not exist yet.",
 	}
 	command.SetFixCall(&f, command.MigratePlanInfo.DatabaseCall(releases.App.Target.Database))
+	if len(check.Undone) > 0 {
+		f.Summary = DeploymentName(d).String() + state + ". " +
+			strings.TrimSuffix(migrations.DescribeUndo(check.Undone), ".")
+		f.Why = "Its code may need what was undone."
+		f.Fix = ops.Words("If it does, roll the release back. " + migrations.AdviseOnUndone(len(check.Undone)))
+		f.FixCall = new(command.DeployRollbackInfo.AppCall(releases.App.Name))
+	}
 	return f
+}
+
+// DescribeUnmigratedRelease converts a finding of FindUnmigratedReleases. It never offers to run an undone migration.
+func DescribeUnmigratedRelease(database string, f ops.Finding) problem.Problem {
+	p := problem.Problem{
+		Database:    database,
+		Kind:        problem.ReleaseUnmigrated,
+		Summary:     f.Title + ": " + f.Summary,
+		Consequence: f.Why,
+		Fix:         "Run the migration, or roll the release back.",
+		Suggestion:  &ops.Suggestion{Name: "Request migration", Call: command.MigrateUpInfo.DatabaseCall(database)},
+	}
+	if f.FixCall != nil && f.FixCall.Path == command.DeployRollbackInfo.Path {
+		p.Fix = f.Fix.Verbatim()
+		p.Suggestion = &ops.Suggestion{Call: *f.FixCall}
+	}
+	return p
 }

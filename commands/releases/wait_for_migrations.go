@@ -88,6 +88,13 @@ func (t Tools) checkMigrationsRan(ctx context.Context, releases command.AppDeplo
 		return nil
 	}
 
+	if decision := release.Decide(check.Facts); decision.Next == release.ReplaceUndone {
+		return &ops.Error{
+			Message: DeploymentName(d).String() + " needs undone migrations. " + migrations.DescribeHold(decision),
+			Hint:    migrations.AdviseOnUndone(len(decision.Undone)),
+		}
+	}
+
 	next := "It goes live automatically after them."
 	if !releases.Production.DeploysAutomatically {
 		next = "Run them first, then promote it."
@@ -135,7 +142,7 @@ func (t Tools) ReleaseFindings(ctx context.Context, target ops.Target) []ops.Fin
 				}
 				for _, d := range listVisitedBuilds(releases) {
 					if check := t.readLiveBuild(ctx, target, d); check.Err == nil && !check.HasRun {
-						findings = append(findings, newUnmigratedReleaseFinding(releases, d, check.Missing))
+						findings = append(findings, newUnmigratedReleaseFinding(releases, d, check))
 					}
 				}
 			},

@@ -28,6 +28,9 @@ type Decision struct {
 	// HistoryNames is how the history lists the files of RevertedMigration. Some tools store only a number.
 	HistoryNames []string `json:",omitempty"`
 
+	// Undone has those files of PendingMigration that somebody has undone.
+	Undone []migrate.UndoneMigration `json:",omitempty"`
+
 	// Following is the hold of a harmful revert, if the commit would wait for that next.
 	Following *Decision `json:",omitempty"`
 
@@ -77,6 +80,7 @@ const (
 	Wait             Step = "wait"    // nobody: the hold ends by itself
 	Approve          Step = "approve" // an approver decides on the request
 	RequestOrRevert  Step = "request" // a developer requests the migrations, or reverts them
+	ReplaceUndone    Step = "undone"  // a developer reverts, edits or corrects the undone migrations
 	Repair           Step = "repair"  // a developer continues or resolves the failed migration
 	MergeFix         Step = "merge"   // a developer corrects the files
 	MarkAsApplied    Step = "resolve" // a developer corrects the history
@@ -205,6 +209,7 @@ func findPendingMigration(f Facts) Decision {
 		return obstacle
 	}
 
+	decision.Undone = f.Status.ListUndone(due)
 	switch decision.Request.State {
 	case approval.Pending:
 		decision.Next = Approve
@@ -212,6 +217,9 @@ func findPendingMigration(f Facts) Decision {
 		decision.Next = Wait
 	default:
 		decision.Next = RequestOrRevert
+		if len(decision.Undone) == len(due) {
+			decision.Next = ReplaceUndone
+		}
 	}
 	return decision
 }

@@ -64,8 +64,9 @@ type Candidate struct {
 // Reading is what the repository and the database say about a commit.
 type Reading struct {
 	Facts   Facts
-	HasRun  bool     // the tool has no work left for the commit
-	Missing []string // names of the migrations that a live build lacks
+	HasRun  bool                      // the tool has no work left for the commit
+	Missing []string                  // names of the migrations that a live build lacks
+	Undone  []migrate.UndoneMigration // those of Missing that somebody has undone
 	Models  ModelCheck
 	Err     error
 
@@ -185,7 +186,8 @@ func (r *Reader) ReadLiveCommit(ctx context.Context, commit string) Reading {
 	}
 
 	missing := reading.Facts.listMissingMigrations()
-	return Reading{HasRun: len(missing) == 0, Missing: missing}
+	undone := reading.Facts.Status.ListUndone(reading.Facts.listDueMigrations())
+	return Reading{HasRun: len(missing) == 0, Missing: missing, Undone: undone}
 }
 
 // ReadCommit uses no cache, and reads neither the branch nor the requests. It compares the models only when the

@@ -38,7 +38,7 @@ const transactionIDSQL = "(txid_current() & 4294967295)"
 
 func (c *Conn) queueStepRecordEnd(b *pgx.Batch, stepIndex int, p PreparedStep) {
 	b.Queue("UPDATE "+c.recordTable.sql()+" SET finished = clock_timestamp(), done = statements, sum = $4 WHERE (request, asked, step) = ($1, $2, $3)",
-		c.options.Request, c.options.RequestedAt, stepIndex, p.Step.File().Sum)
+		c.options.Request, c.options.RequestedAt, stepIndex, p.Step.RecordedSum())
 }
 
 // errHistoryMoved means that somebody, or the previous file, changed the migration history between two steps.
@@ -212,7 +212,7 @@ func (c *Conn) createRecordTableSQL(t recordTables) string {
 const createSchemaSQL = "CREATE SCHEMA dbbot_migrations"
 
 // createRecordSQL creates the table with dbbot's record. Its columns:
-//   - sum is the checksum of the file, or of the applied statements (their number is done) until the file is finished;
+//   - sum is Step.RecordedSum, or that of the applied statements (their number is done) until the file is finished;
 //   - whole means that the file was sent in one message, so that nobody counted its statements;
 //   - mark has the value of transactionIDSQL;
 //   - objects has a baseline, in a row that is no step (drift_baseline.go);

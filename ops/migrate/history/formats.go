@@ -18,7 +18,7 @@ func (s Source) toolFormat() format {
 func (s Source) stepsFormat() format {
 	wantedSQL := "true"
 	if tool := s.Tool.Definition(); s.IsBrief && !tool.StoresOnlyVersion && !tool.ListsOnlyVersions {
-		wantedSQL = "finished IS NULL"
+		wantedSQL = "(finished IS NULL OR name IN (SELECT name FROM {table} WHERE down))" // see FindUndo
 	}
 	return format{
 		Columns: []string{
