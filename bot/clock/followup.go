@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/incidents"
+	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -128,11 +129,15 @@ func (s *Scheduler) checkAfterChangeAndUpdateCard(
 		result.CardSection = incidents.SupersededFollowUp(supplement.Section, laterChange)
 	}
 	if dueCount == len(followUpTimes) {
+		hadThread := result.ThreadView != nil
 		found, err := s.addSlowerStatements(followUpCtx, state, incidents.RequestedChange(r), changes, alarms.ReadAt, &result)
 		if err != nil {
 			return err
 		}
 		hasData = hasData || found
+		if thread := result.ThreadView; thread != nil && !hadThread && laterChange == 0 {
+			thread.Buttons = append(thread.Buttons, requests.BlamedUndoButtons(r)...)
+		}
 	}
 	if !hasData {
 		return nil

@@ -108,10 +108,11 @@ func TestWatchedMigrationExplainsOnlyWhatFollowsIt(t *testing.T) {
 		check.contents.Backups[1].Started = at.Add(-time.Hour)
 		check.contents.Backups[1].KeepReason = &backup.KeepReason{LostTables: []backup.LostTable{{IsDropped: true}}}
 
+		change, _ := incidents.NewChangeFinder(noRequests{}, n.fakeStateDB)(t.Context(), "orders", at)
 		for place, text := range map[string]string{
 			"loss":              check.describeWatchedMigrationAfter(record, check.contents.Backups[1]),
 			"error":             app.FindCauses([]releases.CustomerError{{FirstAt: at}})[0].DescribeCause().String(),
-			"failing statement": incidents.NewChangeFinder(noRequests{}, n.fakeStateDB)(t.Context(), "orders", at),
+			"failing statement": change,
 		} {
 			if strings.Contains(text, "a migration by Knex, seen ") != want {
 				t.Errorf("%s after %d minutes: got %q, want the migration: %t", place, minutes, text, want)

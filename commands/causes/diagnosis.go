@@ -49,7 +49,7 @@ func Diagnose(asker command.Asker, pasted errorcause.Error, databases []Database
 		if check.isAboutServer && found.weight == excluded {
 			byServer[i.Status.ServerAddress] = found
 		}
-		d.addEvidence(i.Database, i.addOpenProblem(found))
+		d.addEvidence(i.Database, i.addRecentMigration(i.addOpenProblem(found)))
 	}
 
 	slices.SortStableFunc(d.groups, func(a, b evidenceGroup) int { return cmp.Compare(b.weight, a.weight) })

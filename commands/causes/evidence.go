@@ -7,6 +7,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/causes/errorfacts"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrate"
@@ -25,6 +26,8 @@ type Database struct {
 	// The warnings and critical findings of its status, the worst first.
 	Problems        []command.Item
 	ProblemSections []answer.Section // for the details
+
+	Schema releases.SchemaHistory // zero unless the error names an object
 
 	KnowsMigrations   bool // dbbot has compared the database with its migration folder
 	PendingMigrations int
@@ -61,6 +64,8 @@ type evidence struct {
 
 	buttons    []answer.Button
 	isIndirect bool // title and text do not say what the error was
+
+	hasMissingObject bool // the database has the object that the error calls missing
 }
 
 // inquiry is one error in one database.

@@ -54,6 +54,7 @@ func (i inquiry) addMigrationAdvice(missing evidence) evidence {
 
 func describeExisting(name string) evidence {
 	existing := newEvidence(hasNames, "%v exists now.", literalName(name))
+	existing.hasMissingObject = true
 	existing.contrast = answer.Textf("%v exists there.", literalName(name))
 	existing.fix = answer.PlainText("If the error goes on, the application uses another database or search path. Check its DATABASE_URL.")
 	return existing

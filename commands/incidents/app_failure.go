@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/problems"
 	"github.com/dbbot/dbbot/commands/releases"
+	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/endpoint"
 	"github.com/dbbot/dbbot/ops/problem"
@@ -94,6 +95,9 @@ func (t Tools) ObserveAppEndpoints(
 	}
 	for _, b := range failure.timeline.Releases.RemedyButtons(likeliest, command.UnrestrictedAsker) {
 		observation.Suggestion = &ops.Suggestion{Name: b.Name, Call: b.Call}
+		if b.Confirm != nil {
+			observation.Suggestion.Warning = requests.UndoWarning
+		}
 	}
 	return observation, wasChecked
 }

@@ -1,6 +1,7 @@
 package incidents
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -39,6 +40,7 @@ func (t Tools) observeFailingStatements(s postgres.Status, findings, all []ops.F
 	}
 	if stopping[0].Topic == checks.FailingStatementsTopic {
 		observation.Since = s.Failures.FindBeginning()
+		observation.Suggestion = cmp.Or(s.Failures.Undo, observation.Suggestion)
 		return addFailure(observation, s)
 	}
 	return observation

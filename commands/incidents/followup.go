@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/problems"
 	"github.com/dbbot/dbbot/commands/releases"
+	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -209,6 +210,7 @@ func (c changeEffects) buildFollowUp() FollowUp {
 		rollback.Style = answer.Danger
 		thread.Buttons = append([]answer.Button{rollback}, thread.Buttons...)
 	}
+	thread.Buttons = append(requests.BlamedUndoButtons(c.request), thread.Buttons...)
 
 	isUnconfirmed := len(problems) == 1 && c.hasFailures() && c.failure.Severity != ops.Critical
 	if isUnconfirmed { // an import that skips duplicates can have the same share as an outage

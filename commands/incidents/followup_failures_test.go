@@ -85,7 +85,7 @@ func TestChangeFinderNamesTheLastChangeShortlyBefore(t *testing.T) {
 	for minute, want := range map[time.Duration]string{
 		-1: "", 1: "request #1", 4: "request #2", 9: "request #4", 30: "",
 	} {
-		if got := findChange(t.Context(), "orders", Noon.Add(minute*time.Minute)); got != want {
+		if got, _ := findChange(t.Context(), "orders", Noon.Add(minute*time.Minute)); got != want {
 			t.Errorf("change before minute %d = %q, want %q", minute, got, want)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate/watched"
 	"github.com/dbbot/dbbot/ops/postgres/load"
@@ -23,37 +24,38 @@ func NewChangeFinder(reader requests.RequestReader, records task.Store) load.Cha
 		return nil
 	}
 
-	return func(ctx context.Context, database string, before time.Time) string {
+	return func(ctx context.Context, database string, before time.Time) (string, *ops.Suggestion) {
 		recent, err := reader.ListRequests(ctx, approval.Filter{
 			States:    []approval.State{approval.Succeeded},
 			Databases: []string{database},
 			Since:     before.Add(-maxDelayAfterChange),
 		})
 		if err != nil { // the failures are worth showing without it
-			return ""
+			return "", nil
 		}
-		if name := nameLastChange(recent, before); name != "" {
-			return "request " + name
+		if last := findLastChange(recent, before); last.ID != 0 {
+			return "request " + last.ID.String(), requests.SuggestUndo(last)
 		}
 
 		record, err := watched.ReadRecord(ctx, records, database)
 		change, isFound := record.FindLastChange(before.Add(-maxDelayAfterChange), before)
 		if err != nil || !isFound {
-			return ""
+			return "", nil
 		}
-		return change.DescribeWithTime()
+		return change.DescribeWithTime(), nil
 	}
 }
 
-func nameLastChange(succeeded []approval.Request, before time.Time) (name string) {
+func findLastChange(succeeded []approval.Request, before time.Time) (last approval.Request) {
 	lastEnd := before.Add(-maxDelayAfterChange)
 	for _, r := range succeeded {
 		isChange := NeedsFollowUp(r) || r.Command == command.RunInfo.Path
 		if isChange && r.StartedAt.Before(before) && r.EndedAt.After(lastEnd) {
-			name, lastEnd = r.ID.String(), r.EndedAt
+			last = r
+			lastEnd = r.EndedAt
 		}
 	}
-	return name
+	return last
 }
 
 // findWatchedChangeBeforeFailure is for a failing endpoint without known errors. It returns the zero value if no change

@@ -3,6 +3,8 @@ package overview
 import (
 	"cmp"
 	"context"
+	"slices"
+	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/causes"
@@ -10,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/commands/parse"
+	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/checks"
@@ -123,13 +126,29 @@ func (t Tools) readErrorDatabases(ctx context.Context, asker command.Asker, past
 	return ops.MapParallel(targets, func(target ops.Target) causes.Database { return t.readErrorDatabase(ctx, asker, pasted, target) })
 }
 
+// schemaHistoryTimeout is short, because an error is explained without the recent migrations too.
+const schemaHistoryTimeout = 5 * time.Second
+
+func namesObject(pasted errorcause.Error) bool {
+	isNamed := func(kind string) bool { return pasted.Names[kind] != "" }
+	return slices.ContainsFunc([]string{"table", "model", "column", "constraint", "function", "object"}, isNamed)
+}
+
 func (t Tools) readErrorDatabase(ctx context.Context, asker command.Asker, pasted errorcause.Error, target ops.Target) causes.Database {
 	var status DatabaseStatus
 	var facts errorfacts.Report
 	var sizes *postgres.SizeReport
 	var plan explain.Report
+	var schema releases.SchemaHistory
 	ops.RunParallel(
 		func() { status = t.ReadDatabaseStatus(ctx, asker, target) },
+		func() {
+			if namesObject(pasted) && t.Databases[target.Database].HasMigrations() {
+				ctx, cancel := context.WithTimeout(ctx, schemaHistoryTimeout)
+				defer cancel()
+				schema = t.Releases.ReadSchemaHistory(ctx, target)
+			}
+		},
 		func() {
 			if statement := pasted.Names["statement"]; postgres.NormalizedSQL(statement).IsPlannable() {
 				plan = t.Explain(ctx, target.Database, statement)
@@ -152,6 +171,7 @@ func (t Tools) readErrorDatabase(ctx context.Context, asker command.Asker, paste
 	}
 	return causes.Database{
 		Status: status.Status, Facts: facts, Plan: plan, Problems: report.ListProblems(), ProblemSections: report.ProblemSections(),
+		Schema:            schema,
 		KnowsMigrations:   status.Migrations.Configured && status.Migrations.Finding().Severity != ops.Unknown,
 		PendingMigrations: len(status.Migrations.Status.Pending),
 		UndoneMigrations:  status.Migrations.Status.ListUndone(status.Migrations.Status.Pending),

@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/commands/limits"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/problems"
+	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/errorcause"
@@ -76,6 +77,7 @@ type MigrationReader interface {
 // ReleaseChecker checks the live releases of a database's applications.
 type ReleaseChecker interface {
 	ReleaseFindings(ctx context.Context, target ops.Target) []ops.Finding
+	ReadSchemaHistory(ctx context.Context, target ops.Target) releases.SchemaHistory
 }
 
 // IncidentFinder repeats the checks of the alarms.

@@ -180,9 +180,17 @@ func (a AppReleases) DescribeNoLongerLive(d vercel.Deployment) answer.Text {
 	return answer.PlainText("That release is no longer live.")
 }
 
-// RemedyButtons returns the one button that helps most: request the migration that the live release needs, roll back to a release
-// without known errors that fits the database, or promote a waiting release.
+// RemedyButtons returns the one button that helps most. It undoes the blamed migration if no other release helps.
 func (a AppReleases) RemedyButtons(c ErrorCause, asker command.Asker) []answer.Button {
+	if buttons := a.findReleaseRemedy(c, asker); buttons != nil {
+		return buttons
+	}
+	return a.Schema.UndoButtons(asker, c.migration)
+}
+
+// findReleaseRemedy returns a button to request the migration that the live release needs, to roll back to a release
+// without known errors that fits the database, or to promote a waiting release.
+func (a AppReleases) findReleaseRemedy(c ErrorCause, asker command.Asker) []answer.Button {
 	if c.Release.ID == "" || c.Release.ID != a.Production.LiveDeployment || !asker.IsAllowed(ops.RiskChange, a.App.Target) {
 		return nil
 	}

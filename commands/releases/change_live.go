@@ -181,10 +181,7 @@ func (t Tools) deploymentChangePlanView(ctx context.Context, kind vercel.ChangeK
 	database := r.Schema.compatibilitySection(to)
 	causes := r.errorsOfRelease(to.ID)
 	if len(causes) > 0 && causes[0].IsCertain() {
-		database = answer.Section{
-			ID: "database", Title: "Database", Severity: ops.Critical,
-			Summary: causes[0].DescribeCause(), Lines: []answer.Text{causes[0].DescribeOccurrences()},
-		}
+		database = r.Schema.certainCauseSection(causes[0])
 	}
 	view := answer.View{Title: fmt.Sprintf("Promote %s of %s", to.ShortName(), answer.ShortName(r.App.Name)), Lead: r.describePushesAfter(kind)}
 	if kind == vercel.Rollback {

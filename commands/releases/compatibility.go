@@ -7,8 +7,10 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/watched"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
@@ -28,6 +30,8 @@ type SchemaHistory struct {
 
 	harms    oldercode.Record
 	harmsErr error // without the record, only the text of the files is judged
+
+	undoable map[string]approval.Request // see readUndoableRequests
 
 	readFilesAt func(commit string) migrations.FolderReading // reads the migration files of a commit; nil if the migrations are not in a repository
 }
@@ -69,6 +73,7 @@ func (t Tools) ReadSchemaHistory(ctx context.Context, target ops.Target) (s Sche
 			return migrations.ReadMigrationFiles(ctx, inCommit)
 		}
 	}
+	s.undoable = t.readUndoableRequests(ctx, s)
 	files := map[string]migrate.Migration{}
 	for _, m := range s.migrations.Set.Migrations {
 		files[m.Name] = m
@@ -233,6 +238,9 @@ func (s SchemaHistory) compatibilitySection(d vercel.Deployment) answer.Section 
 		section.Summary = answer.Textf("no known migration on %s since this build", database)
 	case len(later.Names) == 0:
 		section.Summary = answer.Textf("no migration ran on %s since this build", database)
+	case later.HasCertainBreak() && later.Breaks[0].BreaksAllCode:
+		section.Severity = ops.Critical
+		section.Summary = answer.PlainText(ran + " and broke something that this build may use too")
 	case later.HasCertainBreak():
 		section.Severity, section.Summary = ops.Critical, answer.PlainText(ran+" and dropped something that the build may use")
 	case later.MayBreak():
@@ -241,6 +249,8 @@ func (s SchemaHistory) compatibilitySection(d vercel.Deployment) answer.Section 
 		section.Summary = append(answer.PlainText(ran+" and dropped nothing that the build may use: "), answer.LiteralNames(later.Names)...)
 	}
 	section.Lines = breakingChangeLines(later.Breaks, maxShownBreaks)
+	blamed := ops.Map(later.Breaks, func(b oldercode.Break) string { return b.Migration })
+	section.Buttons = s.UndoButtons(command.UnrestrictedAsker, blamed...)
 	if len(later.UnreadFiles) > 0 {
 		unread := append(answer.PlainText("Could not read everything. Check these files yourself: "),
 			answer.LiteralNames(later.UnreadFiles)...)

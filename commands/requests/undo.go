@@ -46,8 +46,7 @@ func UndoSections(ctx context.Context, reader RequestReader, targets []ops.Targe
 // undoButtons returns the button that restores the rows that a request changed. It returns nil if dbbot keeps no rows of the request, or if
 // a later request of the list has restored them.
 func undoButtons(r approval.Request, list []approval.Request) []answer.Button {
-	hasExpired := time.Since(r.RequestedAt) > tablerows.UndoTTL
-	if hasExpired || !ReadResult(r).CanUndoRows {
+	if !CanUndo(r) {
 		return nil
 	}
 

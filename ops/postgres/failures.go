@@ -27,6 +27,7 @@ type Failures struct {
 	// Package load fills these in.
 	Statements []StoppedStatement // those of Stopped that belong to the application, with their texts and errors
 	Change     string             // after which the failures began, such as "request #12"; may be empty
+	Undo       *ops.Suggestion    `json:",omitempty"` // of that change; nil if it cannot be undone
 }
 
 // StoppedStatement has no successes, or far fewer than before.

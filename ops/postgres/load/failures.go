@@ -24,7 +24,8 @@ const (
 )
 
 // ChangeFinder returns the name of the last change before a time, or an empty string if none was shortly before.
-type ChangeFinder func(ctx context.Context, database string, before time.Time) string
+// undo is nil unless dbbot can take that change back.
+type ChangeFinder func(ctx context.Context, database string, before time.Time) (name string, undo *ops.Suggestion)
 
 // Failure is a finding about failing statements or transactions, which may be over.
 type Failure struct {
@@ -97,7 +98,7 @@ func (m *Meter) completeFailures(ctx context.Context, status *postgres.Status, c
 	if m.FindChange != nil {
 		ctx, cancel := context.WithTimeout(ctx, historyTimeout)
 		defer cancel()
-		failures.Change = m.FindChange(ctx, database, last.Since)
+		failures.Change, failures.Undo = m.FindChange(ctx, database, last.Since)
 	}
 }
 

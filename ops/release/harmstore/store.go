@@ -46,21 +46,27 @@ func isComplete(result review.Result) bool {
 	return isCompared && result.Unchecked.IncompleteReason == "" && !result.TracedSteps[0].Step.Resume
 }
 
-// groupHarmsByFile returns the harms to older code at any level, those with the clearest sentences first. It omits what
-// follows from the SQL alone, whose net effect package oldercode computes for the reverted files.
+// groupHarmsByFile returns the harms to older or all code at any level, those with the clearest sentences first.
+// It omits what follows from the SQL alone, whose net effect package oldercode computes for the reverted files.
 func groupHarmsByFile(all harm.List) map[string][]oldercode.Harm {
 	fromRehearsal := ops.Filter(all.OfDetector(harm.Linter), func(h harm.Harm) bool {
 		mayBeOfCalls := h.Finding.Rule == "function-dropped" // it also reports changed names of arguments
 		return h.Finding.Level != lint.Note && (h.Evidence > harm.Predicted || mayBeOfCalls)
 	})
-	found := slices.Concat(all.OfDetector(harm.Catalogue), fromRehearsal, all.OfDetector(harm.Statements))
+	found := slices.Concat(all.OfDetector(harm.Catalogue), fromRehearsal, all.OfDetector(harm.Statements),
+		all.OfDetector(harm.Probes))
 
 	byFile := map[string][]oldercode.Harm{}
-	for _, h := range found.OfKind(harm.BreaksOlderCode) {
+	for _, h := range slices.Concat(found.OfKind(harm.BreaksOlderCode), found.OfKind(harm.BreaksQueries)) {
 		stored := oldercode.Harm{Table: string(h.Object.Table), Name: h.Object.Name, Sentence: h.Finding.Message}
 		if len(h.Statements) > 0 { // their texts may have values of rows
 			stored.Sentence = "Statements of older code fail (" + h.Statements[0].Error.Message + ")."
 		}
+		if len(h.AccessFailures) > 0 {
+			failure := h.AccessFailures[0]
+			stored.Sentence = "Queries on " + failure.Table.String() + " fail (" + failure.Error.Message + ")."
+		}
+		stored.BreaksAllCode = h.Kind == harm.BreaksQueries
 		byFile[h.File] = append(byFile[h.File], stored)
 	}
 	return byFile

@@ -32,6 +32,8 @@ type Break struct {
 	Sentence  string
 	IsCertain bool // code that uses the object fails
 
+	BreaksAllCode bool // see Harm
+
 	part         part // what has changed; without a name, the whole relation
 	isComparable bool // a complete review shows whether it is a harm
 }

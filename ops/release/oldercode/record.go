@@ -39,6 +39,8 @@ type Harm struct {
 	Table    string `json:",omitempty"` // such as "public.orders"; empty for a function, or if it is unknown
 	Name     string `json:",omitempty"` // of a column, a key or a function
 	Sentence string
+
+	BreaksAllCode bool `json:",omitempty"` // a function, a trigger or a policy fails, whichever code uses it
 }
 
 // AddPlan returns the record with the review of steps that are to run together. harms has them by the names of their
@@ -136,6 +138,9 @@ func (t *tracker) listLastingHarms(step Step, review Review, breaks []Break) []H
 
 	own := listOwnBreaks(t.earlier.migrations, step)
 	return ops.Filter(review.Harms, func(h Harm) bool {
+		if h.BreaksAllCode && h.isChangedAfter(step, t.steps) {
+			return false
+		}
 		if slices.ContainsFunc(own, h.isExplainedBy) {
 			return slices.ContainsFunc(breaks, h.isExplainedBy)
 		}
@@ -158,7 +163,8 @@ func applyReview(breaks []Break, review Review, harms []Harm) []Break {
 		isStated := func(b Break) bool { return b.Migration == review.Name && h.isExplainedBy(b) }
 		if !slices.ContainsFunc(fromText, isStated) {
 			sentence := "The review of " + ops.PrintableName(review.Name) + " found: " + h.Sentence
-			added = append(added, Break{Migration: review.Name, Sentence: sentence, IsCertain: true})
+			found := Break{Migration: review.Name, Sentence: sentence, IsCertain: true, BreaksAllCode: h.BreaksAllCode}
+			added = append(added, found)
 		}
 	}
 	return slices.Concat(fromText, added)

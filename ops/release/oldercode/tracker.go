@@ -26,6 +26,7 @@ type tracker struct {
 	goneColumns       map[column]bool // older code knows these names
 	goneRelations     map[string]changedPart
 
+	steps          []Step // so far
 	repairs        []Step
 	repairedTypes  []string // columns, as in breaking.Change
 	repairedLabels []string // of enums; a repair has renamed them
@@ -55,6 +56,7 @@ func newTracker(earlier []migrate.Migration) *tracker {
 
 func (t *tracker) trackStep(step Step) {
 	t.step = step
+	t.steps = append(t.steps, step)
 	if step.IsRepair {
 		t.repairs = append(t.repairs, step)
 	}

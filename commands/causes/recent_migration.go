@@ -1,0 +1,29 @@
+package causes
+
+import (
+	"slices"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+)
+
+// addRecentMigration names a recent migration that has changed the object of the error, and offers to undo it.
+func (i inquiry) addRecentMigration(found evidence) evidence {
+	suspect, isFound := i.Schema.FindSuspectedMigration(i.pasted, found.hasMissingObject)
+	if !isFound {
+		return found
+	}
+
+	found.weight = max(found.weight, fitsError)
+	found.text = answer.JoinTexts(" ", found.text, suspect.Describe())
+	found.contrast = nil
+	if found.hasMissingObject && suspect.Object.SetsSearchPath {
+		found.fix = answer.PlainText("If the error comes from that function, write the schema before each name in it.")
+	}
+
+	if len(found.buttons) == 0 && i.pasted.Question != "" {
+		found.buttons = []answer.Button{command.FindInfo(i.pasted.Question).Button(i.target())}
+	}
+	found.buttons = slices.Concat(i.Schema.UndoButtons(i.asker, suspect.Name), found.buttons)
+	return found
+}

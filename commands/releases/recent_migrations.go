@@ -1,0 +1,153 @@
+package releases
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/requests"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/postgres/errorcause"
+	"github.com/dbbot/dbbot/ops/review/changed"
+	"github.com/dbbot/dbbot/ops/tablerows"
+)
+
+// This file connects errors with recent migrations, and offers to undo those.
+
+// readUndoableRequests returns, by the names of the migrations, the requests that ran them and that can be undone.
+// It returns nothing if the requests cannot be read, because a message is useful without the button.
+func (t Tools) readUndoableRequests(ctx context.Context, s SchemaHistory) map[string]approval.Request {
+	since := time.Now().Add(-tablerows.UndoTTL)
+	steps := ops.Filter(s.migrations.RecordedSteps, func(step migrate.RecordedStep) bool { return step.At.After(since) })
+	if len(steps) == 0 || t.Requests == nil {
+		return nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
+	defer cancel()
+	filter := approval.Filter{Databases: []string{s.migrations.Target.Database}, Since: since}
+	filter.Limit = command.MaxSearchedRequests
+	recent, err := t.Requests.ListRequests(ctx, filter)
+	if err != nil {
+		return nil
+	}
+
+	byMigration := map[string]approval.Request{}
+	for _, step := range steps {
+		delete(byMigration, step.Name)
+		r, isFound := ops.Find(recent, func(r approval.Request) bool { return int64(r.ID) == step.Request })
+		if isFound && !step.Down && command.EffectOf(r) == command.RunsMigrations && requests.CanUndo(r) {
+			byMigration[step.Name] = r
+		}
+	}
+	return byMigration
+}
+
+// UndoButtons returns one button for the newest of the migrations that can be undone, or none.
+func (s SchemaHistory) UndoButtons(asker command.Asker, names ...string) []answer.Button {
+	var newest approval.Request
+	for _, name := range names {
+		if r := s.undoable[name]; r.ID > newest.ID {
+			newest = r
+		}
+	}
+	if newest.ID == 0 || !asker.IsAllowed(ops.RiskDestroy, newest.Target) {
+		return nil
+	}
+	return requests.BlamedUndoButtons(newest)
+}
+
+// certainCauseSection is for a build whose errors a migration explains.
+func (s SchemaHistory) certainCauseSection(cause ErrorCause) answer.Section {
+	return answer.Section{
+		ID:       "database",
+		Title:    "Database",
+		Severity: ops.Critical,
+		Summary:  cause.DescribeCause(),
+		Lines:    []answer.Text{cause.DescribeOccurrences()},
+		Buttons:  s.UndoButtons(command.UnrestrictedAsker, cause.migration),
+	}
+}
+
+// maxAgeOfSuspect is how long after its run a migration is named as a possible cause of a pasted error.
+const maxAgeOfSuspect = 24 * time.Hour
+
+// SuspectedMigration is a recent migration that has changed an object of an error.
+type SuspectedMigration struct {
+	Name    string
+	EndedAt time.Time
+	Object  changed.Object
+}
+
+// FindSuspectedMigration returns the newest migration of the last day that has changed what an error names.
+// If the database has an object that the error calls missing, a function with a new search path counts too.
+func (s SchemaHistory) FindSuspectedMigration(
+	pasted errorcause.Error, hasMissingObject bool,
+) (_ SuspectedMigration, isFound bool) {
+	isSuspect := func(o changed.Object) bool {
+		return isNamedInError(o, pasted.Names) || (hasMissingObject && o.SetsSearchPath)
+	}
+
+	applied := migrate.Names(s.migrations.Status.Applied)
+	for _, file := range slices.Backward(s.Applied) {
+		isRecent := time.Since(file.EndedAt) < maxAgeOfSuspect
+		if !isRecent || file.isDown || file.File == nil || !slices.Contains(applied, file.Name) {
+			continue
+		}
+		if object, isFound := ops.Find(changed.ListObjects(file.File.Parse()), isSuspect); isFound {
+			return SuspectedMigration{Name: file.Name, EndedAt: file.EndedAt, Object: object}, true
+		}
+	}
+	return SuspectedMigration{}, false
+}
+
+// isNamedInError compares the most specific name of an error, so that another column of the same table does not count.
+func isNamedInError(o changed.Object, names map[string]string) bool {
+	isSame := func(key, name string) bool {
+		named := strings.ReplaceAll(names[key], `"`, "")
+		return name != "" && strings.EqualFold(named[strings.LastIndexByte(named, '.')+1:], name)
+	}
+	isOwnTable := isSame("table", o.Table) || isSame("model", o.Table)
+	mayBeOwnTable := isOwnTable || names["table"]+names["model"] == ""
+
+	switch o.Kind {
+	case changed.Function:
+		return isSame("function", o.Name) || isSame("object", o.Name)
+	case changed.Constraint:
+		isOfModel := isOwnTable && names["constraint"] == "" && names["columns"] != "" // as Prisma reports a key
+		return isSame("constraint", o.Name) || isSame("object", o.Name) || isOfModel
+	case changed.Column:
+		return isSame("column", o.Name) && mayBeOwnTable
+	case changed.TableRules:
+		return isOwnTable && names["column"]+names["columns"]+names["constraint"] == ""
+	default:
+		return isOwnTable
+	}
+}
+
+// Describe returns a sentence with the migration, the object and the time.
+func (s SuspectedMigration) Describe() answer.Text {
+	o := s.Object
+	var what answer.Text
+	switch {
+	case o.SetsSearchPath:
+		what = answer.Textf("the function %v, with its own search path", answer.LiteralName(o.Name))
+	case o.Kind == changed.Function:
+		what = answer.Textf("the function %v", answer.LiteralName(o.Name))
+	case o.Kind == changed.TableRules:
+		what = answer.Textf("the policies, triggers or privileges of %v", answer.LiteralName(o.Table))
+	case o.Kind == changed.Column:
+		what = answer.Textf("the column %v", answer.LiteralName(o.Table+"."+o.Name))
+	case o.Kind == changed.Constraint && o.Name != "":
+		what = answer.Textf("the constraint or index %v", answer.LiteralName(o.Name))
+	default:
+		what = answer.Textf("the table %v", answer.LiteralName(o.Table))
+	}
+	return answer.Textf("Migration %v ran %v, and changed %v.",
+		answer.LiteralName(s.Name), answer.MomentSpan(s.EndedAt), what)
+}

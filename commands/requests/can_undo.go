@@ -1,0 +1,41 @@
+package requests
+
+import (
+	"time"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/tablerows"
+)
+
+// CanUndo reports whether dbbot offers the command undo for a request.
+func CanUndo(r approval.Request) bool {
+	return time.Since(r.RequestedAt) <= tablerows.UndoTTL && ReadResult(r).CanUndoRows
+}
+
+// UndoWarning is what people confirm before they request an undo.
+const UndoWarning = "This takes back what the request has changed in the database."
+
+// SuggestUndo is for a message that blames a request. It returns nil unless the request can be undone.
+func SuggestUndo(r approval.Request) *ops.Suggestion {
+	if !CanUndo(r) {
+		return nil
+	}
+	return &ops.Suggestion{
+		Name:    "Undo " + r.ID.String(),
+		Call:    UndoButton(r, UndoButtonID).Call,
+		Warning: UndoWarning,
+	}
+}
+
+// BlamedUndoButtons returns the button for SuggestUndo, or none.
+func BlamedUndoButtons(r approval.Request) []answer.Button {
+	undo := SuggestUndo(r)
+	if undo == nil {
+		return nil
+	}
+	confirm := command.NewRequestConfirm(undo.Name+"?", undo.Warning)
+	return []answer.Button{{Name: undo.Name, Call: undo.Call, Confirm: confirm}}
+}
