@@ -3,10 +3,12 @@ package main
 import (
 	"encoding/json"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
@@ -32,9 +34,36 @@ func (i *installation) hasFilesOf(m backup.Manifest) bool {
 	return true
 }
 
+// listReleasesByWithoutRows returns the releases that know the setting without_rows, or those that do not.
+func listReleasesByWithoutRows(t *testing.T, knowsSetting bool) []string {
+	t.Helper()
+	releases := ops.Filter(listReleases(t), func(release string) bool {
+		example, err := exec.CommandContext(t.Context(), release, "example").Output()
+		testkit.FailOnError(t, err)
+		return strings.Contains(string(example), "without_rows") == knowsSetting
+	})
+	if len(releases) == 0 {
+		t.Skip("another stage has these releases")
+	}
+	return releases
+}
+
+func TestReleasesSinceWithoutRowsVerifySuchABackup(t *testing.T) {
+	t.Parallel()
+	for _, release := range listReleasesByWithoutRows(t, true) {
+		i := newInstallation(t)
+		partial := i.takeBackupWith("without_rows: [orders], ")
+
+		got := i.run(release, "verify", string(partial.ID), "--store", i.store)
+		if !strings.Contains(got, "The rows of orders are not in this backup.") {
+			t.Errorf("%s prints\n%s\nwant that it names the table", release, got)
+		}
+	}
+}
+
 func TestReleasesRefuseABackupWithoutRowsAndKeepIt(t *testing.T) {
 	t.Parallel()
-	for _, release := range listReleases(t) {
+	for _, release := range listReleasesByWithoutRows(t, false) {
 		t.Run(filepath.Base(release), func(t *testing.T) {
 			i := newInstallation(t)
 			complete := i.takeBackupWith("without_rows: [misspelt], ")
@@ -61,9 +90,10 @@ func TestReleasesRefuseABackupWithoutRowsAndKeepIt(t *testing.T) {
 	}
 }
 
-func TestRetentionOfLastReleaseCountsNoBackupWithoutRows(t *testing.T) {
+func TestReleasesBeforeWithoutRowsCountNoSuchBackupForRetention(t *testing.T) {
 	t.Parallel()
-	release := lastRelease(t)
+	releases := listReleasesByWithoutRows(t, false)
+	release := releases[len(releases)-1]
 	i := newInstallation(t)
 	expired := i.takeBackupWith("")
 	complete := i.takeBackupWith("")
