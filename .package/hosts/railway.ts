@@ -1,10 +1,15 @@
 // dbbot on Railway, built from your copy of this repository at GitHub. Copy this file to .railway/railway.ts, and type:
 //   npm install railway
 //   DBBOT_SOURCE=acme/dbbot railway config apply
+// The plan must delete nothing. If it does, answer no, and update Railway's CLI or use an empty project.
 // Then set the variables that render.yaml lists, in Railway's dashboard. The next start sets dbbot up.
 // Without them, type: railway ssh dbbot init
 // A volume of Railway's trial has at most 0.5 GB. There, set sizeMB below to 500.
 import { defineRailway, github, preserve, project, service, volume } from "railway/iac";
+
+// This limits the file to dbbot's own resources. Without it, Railway deletes the project's other services and databases.
+// See https://docs.railway.com/infrastructure-as-code#multi-repo-projects
+export const partial = "dbbot";
 
 const variables = [
   "DATABASE_URL", "SLACK_BOT_TOKEN", "SLACK_APP_TOKEN", "DBBOT_LEADS", "DBBOT_CHANNEL", "DBBOT_REPOSITORY", "GIT_TOKEN",

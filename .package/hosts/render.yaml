@@ -1,10 +1,12 @@
 # dbbot on Render, as a Blueprint: New, Blueprint, this repository, and this file's path. Render asks for the variables, and the
 # first start sets dbbot up. Without them, type in the service's Shell: dbbot init
+# First set region below to that of your database. Render cannot move a service later.
 # Each later start applies changed variables, and names in Slack those that do not hold.
 # Render refuses maxShutdownDelaySeconds for a service with a disk: it gives dbbot 30 seconds to end what runs.
 services:
   - type: worker
     name: dbbot
+    region: oregon # or ohio, virginia, frankfurt, singapore
     runtime: docker
     dockerfilePath: .package/Dockerfile
     dockerContext: .
