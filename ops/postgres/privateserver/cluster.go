@@ -194,8 +194,7 @@ func (c *Cluster) URLWithLogin(role, password, database string) string {
 	}
 	if c.isSocketOnly {
 		u.Host = ""
-		dir := strings.ReplaceAll(url.QueryEscape(c.Dir), "+", "%20")
-		u.RawQuery += "&port=" + strconv.Itoa(c.Port) + "&host=" + dir
+		u.RawQuery += "&port=" + strconv.Itoa(c.Port) + "&host=" + escapeSocketDir(c.Dir)
 	}
 	return u.String()
 }

@@ -27,7 +27,13 @@ var ErrInUse = errors.New("another process runs this server")
 
 // PersistentURL returns the URL of the server in a folder. Every user who may enter the folder may log in.
 func PersistentURL(dir string) ops.Secret {
-	return ops.Secret("postgres://dbbot@/postgres?port=5432&host=" + url.QueryEscape(dir)) // PGPORT may be set for another server
+	// The URL names the port, because PGPORT may be set for another server.
+	return ops.Secret("postgres://dbbot@/postgres?port=5432&host=" + escapeSocketDir(dir))
+}
+
+// escapeSocketDir escapes a folder for the query of a URL. PostgreSQL's clients do not read a plus as a space.
+func escapeSocketDir(dir string) string {
+	return strings.ReplaceAll(url.QueryEscape(dir), "+", "%20")
 }
 
 // HasServerData reports whether a folder contains a server's data. It returns true if this user may not look.

@@ -67,6 +67,26 @@ func TestPersistentServerKeepsDataAfterOwnerIsKilled(t *testing.T) {
 	}
 }
 
+func TestPersistentServerIsReachableInFolderWithSpaces(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	startTestCluster(t, Options{}) // skips the test if no server is installed
+
+	parent, err := os.MkdirTemp("/tmp", "a b+c%20&é ") // the folder of the test is too long for a socket
+	testkit.FailOnError(t, err)
+	t.Cleanup(func() { testkit.FailOnError(t, os.RemoveAll(parent)) })
+	testkit.FailOnError(t, os.Chmod(parent, 0o755))
+
+	dir := filepath.Join(parent, "postgres")
+	cluster, err := StartOrCreatePersistent(t.Context(), dir)
+	testkit.FailOnError(t, err)
+	t.Cleanup(func() { testkit.FailOnError(t, cluster.StopAndRemoveIfTemporary()) })
+
+	conn, err := pgx.Connect(t.Context(), PersistentURL(dir).Reveal())
+	testkit.FailOnError(t, err)
+	testkit.FailOnError(t, conn.Close(t.Context()))
+}
+
 // createAccessibleDir returns a folder that the account can enter that runs servers for root.
 func createAccessibleDir(t *testing.T) string {
 	t.Helper()
