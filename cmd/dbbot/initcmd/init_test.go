@@ -304,9 +304,4 @@ func TestInitInsertsSettingsWithoutChangingExistingLines(t *testing.T) {
 	if got := insertDatabaseSettings(text, config.Database{Name: "new"}, "a: 1\n"); got != strings.Replace(text, "  url: x\n", "  url: x\n- name: new\n  a: 1\n", 1) {
 		t.Errorf("want the new database after shop, got:\n%s", got)
 	}
-	for path, want := range map[string]string{"/etc/dbbot/dbbot.yml": "/etc/dbbot/dbbot.yml", "my files/roles.sql": "'my files/roles.sql'", "ana's/x": `'ana'\''s/x'`} {
-		if got := shellQuote(path); got != want {
-			t.Errorf("shellQuote(%s) = %s, want %s", path, got, want)
-		}
-	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/shell"
 
 	"github.com/jackc/pgx/v5"
 )
@@ -248,7 +249,8 @@ func (s *setupRun) createRolesOrWriteScript(ctx context.Context, d databaseSetup
 		sql = hashPasswords(sql)
 	}
 	content := "-- This creates dbbot's roles. Delete the file afterwards, because it contains their passwords.\n" + sql + "\n"
-	s.remainingTask = "Ask somebody who can create roles to run " + shellQuote(s.pathInConfigFolder(rolesFile)) + " in the database " + database +
+	s.remainingTask = "Ask somebody who can create roles to run " + shell.Quote(s.pathInConfigFolder(rolesFile)) +
+		" in the database " + database +
 		", in psql or in your provider's SQL editor."
 	if d.lacksRightToCreateRoles(ctx) {
 		s.remainingTask += " If nobody can, add --one-login."

@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"os/exec"
 	"slices"
-	"strings"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/app"
 	"github.com/dbbot/dbbot/cmd/dbbot/check"
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/shell"
 )
 
 // checkAndOfferToStart shows the menu after the first success, and at once if the run has changed nothing.
@@ -189,7 +189,7 @@ func (s *setupRun) startOrSayHow(ctx context.Context, wantsStart bool) error {
 	case !wantsStart && hasService:
 		fmt.Fprintln(s.process.Stdout, "To start it: systemctl enable --now dbbot")
 	case !wantsStart:
-		fmt.Fprintln(s.process.Stdout, "To start it: dbbot serve -c "+shellQuote(s.newConfigFlag().Config))
+		fmt.Fprintln(s.process.Stdout, "To start it: dbbot serve -c "+shell.Quote(s.newConfigFlag().Config))
 	case hasService:
 		return restartSystemService(ctx)
 	default:
@@ -208,11 +208,4 @@ func restartSystemService(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-func shellQuote(path string) string {
-	if strings.ContainsAny(path, " \t'\"\\$&;()<>|*?`#!~") {
-		return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
-	}
-	return path
 }
