@@ -19,6 +19,7 @@ func TestRestoringPageShowsRealOutput(t *testing.T) {
 	shop := startPageShop(t)
 	shop.conversation.PlayFile("testdata/pages/restoring.txt")
 	restoreRowsFromNewestCopy(shop)
+	shop.conversation.ResetRateLimits()
 	shop.conversation.PlayFile("testdata/pages/restoring_reset.txt")
 
 	configuration, err := os.ReadFile(shop.world.File)
