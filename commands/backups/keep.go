@@ -54,6 +54,8 @@ type storedBackupChange struct {
 	checkAllowed func(DatabaseBackups, backup.Backup) error
 	planView     func(DatabaseBackups, backup.Backup) answer.View
 	apply        func(context.Context, BackupEditor, StoredBackupPlan, approval.Request) error
+	// warnOfLoss returns what is lost with the backup. It may be nil.
+	warnOfLoss func(DatabaseBackups, backup.Backup) []answer.Text
 	// isDone returns true if the backup is already in the wanted state. It gets nil if the backup does not exist.
 	isDone   func(*backup.Backup) bool
 	doneText string      // follows the backup's id
@@ -120,6 +122,11 @@ func (s storedBackupChange) plan(
 	view.Parts = append(view.Parts, k.SummaryParts(b)...)
 
 	view.Short = answer.NewShort(view.Severity, s.planTitle+" "+answer.ShortName(w.Target.Database))
+	if s.warnOfLoss != nil {
+		warning := s.warnOfLoss(k, b)
+		view.AddSections(lastRowsSection(warning))
+		view.Short.AddProblem(ops.Warning, warning...)
+	}
 	view.Short.AddParagraph(view.Severity, view.Lead)
 	AddBackupEvidence(view.Short, b)
 	return command.PlannedChange[StoredBackupPlan]{

@@ -99,6 +99,10 @@ func (d DatabaseBackups) backupPlanView(preview dump.Preview) answer.View {
 	if deleted := d.deletedByNextBackup(method, ""); len(deleted) > 0 {
 		add("deleted_afterwards", "Deleted afterwards", ops.NoSeverity, answer.LiteralNames(deleted))
 		view.Short.AddParagraph(ops.NoSeverity, answer.Textf("Then it deletes %s.", d.describeDeletedBackups(deleted)))
+
+		warning := d.warnOfExpiringRows(deleted)
+		view.AddSections(lastRowsSection(warning))
+		view.Short.AddProblem(ops.Warning, warning...)
 	}
 	return view
 }

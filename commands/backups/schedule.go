@@ -43,6 +43,9 @@ func (t Tools) describeSchedule(ctx context.Context, k DatabaseBackups, _ bool) 
 		deletedSection.Summary = answer.LiteralNames(deleted)
 		note := answer.Textf("After the next backup, dbbot deletes %s.", k.describeDeletedBackups(deleted))
 		summary.short.Notes = append(summary.short.Notes, note)
+
+		deletedSection.Lines = k.warnOfExpiringRows(deleted)
+		summary.short.AddParagraph(ops.Warning, deletedSection.Lines...)
 	}
 
 	outcomes := t.backupOutcomesSection(runs, err)
