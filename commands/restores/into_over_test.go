@@ -70,6 +70,10 @@ func (f *fakeRestores) ListReplacedDatabases(context.Context, string) ([]restore
 	return f.replaced, approval.DatabaseIdentity{System: "7291", Database: "shop"}, f.readErr
 }
 
+func (f *fakeRestores) FindUnsavedRows(context.Context, string, restore.RetainedDatabase) restore.UnsavedRows {
+	return restore.UnsavedRows{}
+}
+
 func (f *fakeRestores) CheckLiveReplaceable(context.Context, string) error { return f.replaceableErr }
 
 func (f *fakeRestores) UndoRestore(_ context.Context, database, replaced string, _ service.Origin, _ ops.Progress) (restore.Report, error) {

@@ -67,6 +67,37 @@ func emptyTablesSection(preview restore.Preview) *answer.Section {
 	return section
 }
 
+// DescribeUnsavedRows warns before a replaced database is deleted. The advice leads to the commands that copy the rows.
+func DescribeUnsavedRows(rows restore.UnsavedRows) (warning, advice string) {
+	warning = "The rows of " + rows.Tables.String() + " may exist nowhere else."
+	advice = "The restored backup lacks them. Unless you have copied them, "
+	if len(rows.CopyCommands) == 0 {
+		return warning, advice + "keep this database."
+	}
+	return warning, advice + "first run these commands as the owner, with PGHOST and PGUSER set:"
+}
+
+// addUnsavedRows puts the warning and the commands before everything else on the card of a deletion.
+func addUnsavedRows(view *answer.View, rows restore.UnsavedRows) {
+	if len(rows.Tables) == 0 {
+		return
+	}
+
+	warning, advice := DescribeUnsavedRows(rows)
+	text := answer.Textf("%v %s", answer.StrongSpan(warning), advice)
+	commands := strings.Join(rows.CopyCommands, "\n")
+
+	view.Severity = ops.Critical
+	view.AddSection(answer.Section{ID: "unsaved_rows", Title: "Unsaved rows", Severity: ops.Critical, Summary: text})
+	view.AddCode("Commands that copy them", commands)
+
+	rest := view.Short.Parts
+	view.Short.Parts = nil
+	view.Short.AddProblem(ops.Critical, text)
+	view.Short.AddCode("", commands)
+	view.Short.Parts = append(view.Short.Parts, rest...)
+}
+
 // findOmittedTables is for a restore whose report is lost. It returns none if the store cannot be read.
 func (t Tools) findOmittedTables(ctx context.Context, plan RestorePlan) backup.OmittedTables {
 	b, _ := ops.Find(t.tryListBackups(ctx, plan.Alias), func(b backup.Backup) bool { return b.ID == plan.ID })

@@ -47,6 +47,8 @@ type Restorer interface {
 		ctx context.Context, database string,
 	) (replaced []restore.RetainedDatabase, identity approval.DatabaseIdentity, err error)
 	ListInspectionCopies(ctx context.Context, database string) ([]restore.RetainedDatabase, error)
+	// FindUnsavedRows says which rows of a replaced database the restore has not brought back.
+	FindUnsavedRows(ctx context.Context, database string, replaced restore.RetainedDatabase) restore.UnsavedRows
 	// DropRetainedDatabase drops a replaced database or a copy.
 	DropRetainedDatabase(ctx context.Context, database, name string) error
 	// CheckLiveReplaceable returns an error if no database may replace the live one.

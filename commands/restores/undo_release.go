@@ -89,6 +89,8 @@ func (u undoRestoreOrDeleteRetained) planChange(ctx context.Context, p RetainedD
 	view := u.planView(p, replaced[i])
 	if u.isUndo {
 		u.tools.addUndoneToPlan(ctx, &view, p.Alias, u.tools.findUndoneByRetained(ctx, p.Alias, replaced[i]))
+	} else {
+		addUnsavedRows(&view, u.tools.Restores.FindUnsavedRows(ctx, p.Alias, replaced[i]))
 	}
 	return command.PlannedChange[RetainedDatabasePlan]{Plan: p, View: view, DatabaseIdentity: identity}, nil
 }

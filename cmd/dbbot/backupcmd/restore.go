@@ -1,25 +1,21 @@
 package backupcmd
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
-	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore"
-	"github.com/dbbot/dbbot/ops/backup/restore/dbserver"
-	"github.com/dbbot/dbbot/ops/backup/restore/restorer"
 	"github.com/dbbot/dbbot/ops/backup/service"
 )
 
@@ -74,6 +70,10 @@ func (RestoreCommand) Help() string {
 
 Add --look for a preview. Before dbbot replaces or deletes a database, you must type its name.
 
+` + "After over, undo and release, you can write a name from dbbot.yml. dbbot then uses the server and the " +
+		"login of that database. --server and DBBOT_SERVER_URL come first, and so does a database with that " +
+		"name on the server of the backup's database. The preview's first line names the target." + `
+
 To restore without dbbot, run this in the backup's folder. The server must not have a database with the same name:
 
     age -d -i key.txt globals.sql.zst.age | zstd -d | grep -v '^ALTER ROLE postgres ' | psql -d postgres
@@ -105,13 +105,36 @@ func (r RestoreCommand) Run(ctx context.Context, p *terminal.Process) error {
 // restoreBackup restores a backup into a new database, or replaces a live one. idOrLatest is the backup's id, the beginning of
 // it, or latest.
 func (r RestoreCommand) restoreBackup(ctx context.Context, p *terminal.Process, idOrLatest string, to service.Destination) error {
-	d, b, err := r.openBackup(ctx, p, idOrLatest)
+	target, err := r.newLiveTarget(p, to.Name)
+	if err != nil {
+		return err
+	}
+	applyTarget := func(_ *terminal.Process, source *service.Database) error {
+		if !to.ReplacesLive {
+			return nil
+		}
+		return terminal.AdaptError(ctx, target.applyToReplacement(ctx, source))
+	}
+	d, b, err := r.openBackup(ctx, p, idOrLatest, applyTarget)
 	if err != nil {
 		return err
 	}
 	defer d.Close()
 
-	direction := r.findDirection(ctx, p, d, b, to)
+	to.Name = target.name
+	sourceName := cmp.Or(d.database.Name, b.Database)
+	server, err := d.FindRestoreServer(ctx, d.database.Name, to)
+	if err == nil {
+		target.identify(ctx, server, sourceName)
+	}
+	if err == nil && to.ReplacesLive {
+		err = target.checkIsNoOtherServersName(ctx, server)
+	}
+	if err != nil {
+		return terminal.AdaptError(ctx, err)
+	}
+
+	direction := findDirection(target, sourceName, b)
 	to.OwnerRole = services.BackupDatabase(direction.target).OwnerRole()
 	to.IsOtherDatabase = direction.leadsToOtherDatabase
 	preview, err := d.PreviewRestore(ctx, d.database.Name, b.ID, to)
@@ -120,7 +143,7 @@ func (r RestoreCommand) restoreBackup(ctx context.Context, p *terminal.Process, 
 	}
 
 	to.MaxRemovedUsers = preview.CountRemovedUsers()
-	isDone, err := r.printPreviewAndConfirm(ctx, p, b, to, preview, direction)
+	isDone, err := r.printPreviewAndConfirm(ctx, p, b, to, preview, target, direction)
 	if isDone || err != nil {
 		return terminal.AdaptError(ctx, err)
 	}
@@ -138,16 +161,19 @@ func (r RestoreCommand) restoreBackup(ctx context.Context, p *terminal.Process, 
 	for _, sentence := range undone {
 		fmt.Fprintln(p.Stderr, sentence)
 	}
-	return r.printReport(p, b, report)
+	return r.printReport(p, b, report, target, direction)
 }
 
 // openBackup finds a backup, and checks that the server and the key for its restore are given. The caller closes the session.
-func (r RestoreCommand) openBackup(ctx context.Context, p *terminal.Process, idOrLatest string) (*backupStoreSession, backup.Backup, error) {
+func (r RestoreCommand) openBackup(
+	ctx context.Context, p *terminal.Process, idOrLatest string, moreOptions ...databaseOption,
+) (*backupStoreSession, backup.Backup, error) {
 	setSessions := func(_ *terminal.Process, d *service.Database) error {
 		d.RestoreSessions = r.Jobs
 		return nil
 	}
-	d, err := r.openStore(ctx, p, idOrLatest, r.applyAgeKey, r.applyRestoreURL, setSessions)
+	options := append([]databaseOption{r.applyAgeKey, r.applyRestoreURL, setSessions}, moreOptions...)
+	d, err := r.openStore(ctx, p, idOrLatest, options...)
 	if err != nil {
 		return nil, backup.Backup{}, err
 	}
@@ -171,9 +197,12 @@ func (r RestoreCommand) openBackup(ctx context.Context, p *terminal.Process, idO
 // is true if somebody only asked for the preview.
 func (r RestoreCommand) printPreviewAndConfirm(
 	ctx context.Context, p *terminal.Process, b backup.Backup, to service.Destination, preview restore.Preview,
-	direction restoreDirection,
+	target *liveTarget, direction restoreDirection,
 ) (isPreviewOnly bool, err error) {
 	printLine := func(format string, args ...any) { fmt.Fprintf(p.Stderr, format+"\n", args...) }
+	if to.ReplacesLive {
+		printLines(p, target.formatHeading("This replaces"))
+	}
 	printLine("Backup %s of %s, taken %s UTC, %s", b.ID, ops.Printable(b.Database, terminal.MaxLineLength),
 		b.Started.UTC().Format(time.DateTime), backups.VerificationSummary(b))
 	free := ""
@@ -200,19 +229,28 @@ func (r RestoreCommand) printPreviewAndConfirm(
 		printLine("WARNING: %s", warning)
 	}
 	switch {
+	case len(preview.Faults) > 0 && to.ReplacesLive:
+		return false, target.suggestOwnLogin(preview.FaultsError(), direction.source.Name)
 	case len(preview.Faults) > 0:
 		return false, preview.FaultsError()
 	case r.Look:
 		return true, nil
 	case to.ReplacesLive:
-		consequence := "The live database " + to.Name + " will be closed and kept as " + preview.ReplacedDatabase.RetainedName + "."
+		consequence := "The live database of " + target.describe() + " will be closed and kept as " +
+			preview.ReplacedDatabase.RetainedName + "."
 		if preview.ReplacedDatabase.IsInPlace {
-			consequence = restores.InPlaceRestoreText + " The current data will be kept in " +
-				preview.ReplacedDatabase.RetainedName + "."
+			consequence = restores.InPlaceRestoreText + " The current data of " + target.describe() +
+				" will be kept in " + preview.ReplacedDatabase.RetainedName + "."
 		}
-		return false, p.Confirm(ctx, to.Name, r.Confirm, consequence)
+		return false, p.Confirm(ctx, target.typedName, r.Confirm, consequence)
 	}
 	return false, nil
+}
+
+func printLines(p *terminal.Process, lines []string) {
+	for _, line := range lines {
+		fmt.Fprintln(p.Stderr, line)
+	}
 }
 
 // printDataLoss prints which data of the live database is newer than the backup.
@@ -253,7 +291,9 @@ func printDataLoss(printLine func(format string, args ...any), preview restore.P
 }
 
 // printReport prints the result of a restore. The exit code is 1 if rows are missing.
-func (r RestoreCommand) printReport(p *terminal.Process, b backup.Backup, report restore.Report) error {
+func (r RestoreCommand) printReport(
+	p *terminal.Process, b backup.Backup, report restore.Report, target *liveTarget, direction restoreDirection,
+) error {
 	if r.JSON {
 		return terminal.ExitFailureUnless(json.NewEncoder(p.Stdout).Encode(report), len(report.IncompleteTables) == 0)
 	}
@@ -261,131 +301,21 @@ func (r RestoreCommand) printReport(p *terminal.Process, b backup.Backup, report
 		return err
 	}
 	if report.RetainedName != "" {
+		words := r.formatTargetWords(target)
 		fmt.Fprintf(p.Stdout, "The previous database is kept as %s. To undo the restore: dbbot restore undo %s. "+
 			"To delete the previous database: dbbot restore release %s\n",
-			report.RetainedName, report.Name, report.Name)
+			report.RetainedName, words, words)
 	}
 	if len(report.CreatedRoles) > 0 {
-		fmt.Fprintf(p.Stdout, "Roles created without a login: %s. To restore their logins: dbbot restore roles %s\n",
-			ops.Printable(strings.Join(report.CreatedRoles, ", "), terminal.MaxLineLength), b.ID)
+		advice := " To restore their logins: dbbot restore roles " + string(b.ID)
+		if direction.leadsToOtherDatabase { // it must not get the passwords of the backup's environment
+			advice = ""
+		}
+		fmt.Fprintf(p.Stdout, "Roles created without a login: %s.%s\n",
+			ops.Printable(strings.Join(report.CreatedRoles, ", "), terminal.MaxLineLength), advice)
 	}
 	for _, note := range report.Notes {
 		fmt.Fprintln(p.Stdout, " ", ops.Printable(note, terminal.MaxLineLength))
 	}
 	return terminal.ExitFailureUnless(nil, len(report.IncompleteTables) == 0)
-}
-
-// undoRestore makes the database live again that a restore has replaced. retainedName may be empty.
-func (r RestoreCommand) undoRestore(ctx context.Context, p *terminal.Process, database, retainedName string) error {
-	server, retained, err := r.findRetained(ctx, p, database, retainedName)
-	if err != nil {
-		return err
-	}
-
-	returningData := restores.DescribeRetainedData(retained.IsUndone)
-	effect := "It will replace " + database + ", which is closed and kept."
-	if retained.IsInPlace {
-		effect = restores.InPlaceUndoText
-	}
-	consequence := retained.Name + " has " + returningData + ". " + effect
-	if err := p.Confirm(ctx, database, r.Confirm, consequence); err != nil {
-		return terminal.AdaptError(ctx, err)
-	}
-	progress := p.NewProgressPrinter()
-	report, err := restorer.UndoReplacement(ctx, server, retained.Name, progress.Update)
-	progress.RemoveProgressLine()
-	for _, note := range slices.Concat(report.Notes, report.Leftovers) {
-		fmt.Fprintln(p.Stderr, " ", ops.Printable(note, terminal.MaxLineLength))
-	}
-	if err != nil {
-		return terminal.AdaptError(ctx, err)
-	}
-	if r.JSON {
-		return json.NewEncoder(p.Stdout).Encode(report)
-	}
-
-	keptData := answer.Capitalize(restores.DescribeRetainedData(report.RetainedIsUndone))
-	fmt.Fprintf(p.Stdout, "%s now has %s. %s is kept as %s.\n",
-		report.Name, returningData, keptData, report.RetainedName)
-	return printObjectsAndWriteRepairScript(p, report)
-}
-
-// confirmAndDropRetainedDatabase drops the database that a restore has replaced. retainedName may be empty.
-func (r RestoreCommand) confirmAndDropRetainedDatabase(ctx context.Context, p *terminal.Process, database, retainedName string) error {
-	server, retained, err := r.findRetained(ctx, p, database, retainedName)
-	if err != nil {
-		return err
-	}
-	consequence := fmt.Sprintf("%s (%s) will be deleted for good. It was %s until %s UTC.",
-		retained.Name, ops.Bytes(retained.Bytes), database, retained.Since.UTC().Format("2006-01-02 15:04"))
-	if err := p.Confirm(ctx, retained.Name, r.Confirm, consequence); err != nil {
-		return terminal.AdaptError(ctx, err)
-	}
-	freedBytes, err := dbserver.DropRetainedDatabase(ctx, server, retained.Name)
-	if err == nil {
-		fmt.Fprintf(p.Stdout, "%s is deleted. This freed %s.\n", retained.Name, ops.Bytes(freedBytes))
-	}
-	return terminal.AdaptError(ctx, err)
-}
-
-// findRetained finds the server, and on it the database that a restore has replaced.
-func (r RestoreCommand) findRetained(
-	ctx context.Context, p *terminal.Process, database, retainedName string,
-) (server restore.Target, retained restore.RetainedDatabase, err error) {
-	url, err := r.ServerURL(p)
-	urls := []ops.Secret{url}
-	if err == nil && url == "" {
-		urls, err = r.listConfiguredServers(p)
-	}
-	if err != nil {
-		return server, retained, err
-	}
-
-	for _, url := range urls {
-		server = restore.Target{URL: url, Name: database, By: services.TerminalRequester}
-		retained, err = findRetainedDatabase(ctx, url, database, retainedName)
-		if !errors.Is(err, restore.ErrNotRetained) {
-			break
-		}
-	}
-	return server, retained, terminal.AdaptError(ctx, err)
-}
-
-// listConfiguredServers returns the configured servers for restores. A store is not needed.
-func (r RestoreCommand) listConfiguredServers(p *terminal.Process) ([]ops.Secret, error) {
-	cfg, err := config.Load(r.Config, p.Env, config.Need{})
-	if err != nil {
-		return nil, err
-	}
-	d, err := r.selectDatabase(cfg)
-	if err != nil {
-		return nil, err
-	}
-
-	settings := services.BackupDatabase(d)
-	if settings.ReplaceURL == "" {
-		return []ops.Secret{settings.RestoreURL}, nil
-	}
-	return []ops.Secret{settings.RestoreURL, settings.ReplaceURL}, nil
-}
-
-// findRetainedDatabase returns the retained database with this name, or the last one if retainedName is empty.
-func findRetainedDatabase(ctx context.Context, server ops.Secret, database, retainedName string) (restore.RetainedDatabase, error) {
-	retained, err := dbserver.ListReplacedDatabases(ctx, server, database)
-	if err != nil {
-		return restore.RetainedDatabase{}, err
-	}
-	var names []string
-	for _, r := range retained {
-		if retainedName == "" || r.Name == retainedName {
-			return r, nil
-		}
-		names = append(names, r.Name)
-	}
-	if len(names) == 0 {
-		return restore.RetainedDatabase{}, &ops.Error{
-			Message: "There is no previous database of " + ops.Printable(database, terminal.MaxLineLength) + ".", Cause: restore.ErrNotRetained,
-		}
-	}
-	return restore.RetainedDatabase{}, terminal.NewUsageError("There is no previous database with this name.", "Choose one of: "+strings.Join(names, ", ")+".")
 }

@@ -2,17 +2,14 @@ package backupcmd
 
 import (
 	"cmp"
-	"context"
 	"slices"
 	"strings"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
-	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore"
-	"github.com/dbbot/dbbot/ops/backup/service"
 )
 
 // restoreDirection has the configured databases from which and to which a restore leads. Each is zero if the
@@ -22,27 +19,9 @@ type restoreDirection struct {
 	leadsToOtherDatabase bool
 }
 
-// findDirection also reads the configuration with --store, to warn of another environment. A restore must work without
-// one, so a missing or faulty file only leaves the direction unknown.
-func (r RestoreCommand) findDirection(
-	ctx context.Context, p *terminal.Process, session *backupStoreSession, b backup.Backup, to service.Destination,
-) restoreDirection {
-	cfg, err := config.Load(r.Config, p.Env, config.Need{})
-	if err != nil {
-		return restoreDirection{}
-	}
-
-	matches := ops.MapParallel(cfg.Databases, func(d config.Database) bool {
-		return session.IsDestination(ctx, session.database.Name, to, services.BackupDatabase(d))
-	})
-	direction := restoreDirection{source: cfg.Database(cmp.Or(session.database.Name, b.Database))}
-	for i, d := range cfg.Databases {
-		isBetter := direction.target.Name == "" || d.Name == direction.source.Name
-		if matches[i] && isBetter {
-			direction.target = d
-		}
-	}
-
+// findDirection takes a target that is identified.
+func findDirection(target *liveTarget, sourceName string, b backup.Backup) restoreDirection {
+	direction := restoreDirection{source: target.config.Database(sourceName), target: target.configured}
 	switch {
 	case direction.target.Name == "":
 	case direction.source.Name != "":

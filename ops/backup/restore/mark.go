@@ -63,6 +63,8 @@ type Mark struct {
 
 	WithoutRows backup.OmittedTables `json:"without_rows,omitempty"` // on a copy, which may outlast its backup
 
+	Unsaved []UnsavedTable `json:"unsaved,omitempty"` // on a retained database
+
 	Joined   Memberships `json:"joined,omitzero"` // on a retained database: those that its restore needed
 	CopyName string      `json:"copy,omitempty"`  // on a role: the copy that dbbot reads through it
 }

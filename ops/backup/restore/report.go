@@ -83,6 +83,8 @@ type Report struct {
 	RetainedIsUndone bool `json:"-"`
 
 	ExcludedRows string `json:"-"` // the sentence in IncompleteTables about rows that no dump contains
+
+	ExcludedTables []string `json:"-"` // the tables of ExcludedRows, with their schemas
 }
 
 // AddLeftover reports that something could not be removed, if err is not nil. It returns err.

@@ -12,21 +12,25 @@ import (
 // destinationTimeout is short, because the configured server may be the one that is lost.
 const destinationTimeout = 10 * time.Second
 
-// IsDestination reports whether a restore of a backup of database would replace or create the candidate. It compares
-// the addresses. If only the hosts or ports differ, it asks both servers, because one server can have many addresses.
-func (s *Service) IsDestination(ctx context.Context, database string, to Destination, candidate Database) bool {
-	candidateURL := cmp.Or(candidate.OwnerURL, candidate.LiveURL)
-	address, fault := connect.ParseAddress(candidateURL)
-	if fault != nil || address.Database != to.Name {
-		return false
-	}
-
+// FindRestoreServer returns the login with which a restore would replace or create a database that has a name.
+func (s *Service) FindRestoreServer(ctx context.Context, database string, to Destination) (ops.Secret, error) {
 	target, err := s.resolveRestoreTarget(ctx, database, Origin{}, to)
-	if err != nil {
-		return false
-	}
-	server, fault := connect.ParseAddress(target.URL)
-	if fault != nil {
+	return target.URL, err
+}
+
+// HasName reports whether the live database has this name on its server.
+func (d Database) HasName(name string) bool {
+	address, fault := connect.ParseAddress(cmp.Or(d.OwnerURL, d.LiveURL))
+	return fault == nil && address.Database == name
+}
+
+// IsOnServer reports whether a URL leads to the server of the live database. It compares the addresses. If they differ,
+// it asks both servers, because one server can have many addresses.
+func (d Database) IsOnServer(ctx context.Context, serverURL ops.Secret) bool {
+	liveURL := cmp.Or(d.OwnerURL, d.LiveURL)
+	address, liveFault := connect.ParseAddress(liveURL)
+	server, serverFault := connect.ParseAddress(serverURL)
+	if liveFault != nil || serverFault != nil {
 		return false
 	}
 
@@ -41,8 +45,8 @@ func (s *Service) IsDestination(ctx context.Context, database string, to Destina
 	var live, restoreServer runningDatabase
 	var liveErr, restoreErr error
 	ops.RunParallel(
-		func() { live, liveErr = readRunningDatabase(ctx, candidateURL) },
-		func() { restoreServer, restoreErr = readRunningDatabase(ctx, target.URL) },
+		func() { live, liveErr = readRunningDatabase(ctx, liveURL) },
+		func() { restoreServer, restoreErr = readRunningDatabase(ctx, serverURL) },
 	)
 	if liveErr != nil || restoreErr != nil {
 		return false

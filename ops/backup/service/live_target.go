@@ -12,7 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
-// resolveLiveTarget returns the live database as a restore target. It uses restore_url if that leads to its server.
+// resolveLiveTarget returns the live database as a restore target.
 func (s *Service) resolveLiveTarget(
 	ctx context.Context, database string, origin Origin,
 ) (target restore.Target, _ approval.DatabaseIdentity, err error) {
@@ -20,42 +20,54 @@ func (s *Service) resolveLiveTarget(
 	if err != nil {
 		return target, approval.DatabaseIdentity{}, err
 	}
-	target = s.restoreTarget(database, origin)
+	return config.findLiveTarget(ctx, s.restoreTarget(database, origin))
+}
 
+// FindLiveServer returns the login that replaces the live database, and the database's name on its server.
+func (d Database) FindLiveServer(ctx context.Context) (url ops.Secret, name string, _ error) {
+	target, _, err := d.findLiveTarget(ctx, restore.Target{URL: d.RestoreURL})
+	return target.URL, target.Name, err
+}
+
+// findLiveTarget completes a target that has the URL of restore_url. It keeps that URL if it leads to the live server.
+func (d Database) findLiveTarget(
+	ctx context.Context, target restore.Target,
+) (_ restore.Target, _ approval.DatabaseIdentity, err error) {
 	var live, restoreServer runningDatabase
 	var restoreErr error
 	ops.RunParallel(
-		func() { live, err = readRunningDatabase(ctx, config.LiveURL) },
+		func() { live, err = readRunningDatabase(ctx, d.LiveURL) },
 		func() { restoreServer, restoreErr = readRunningDatabase(ctx, target.URL) },
 	)
 	if connect.RefusalCode(err) == pgerrcode.InvalidCatalogName {
-		return target, live.DatabaseIdentity, explainMissingDatabase(config.LiveURL, err)
+		return target, live.DatabaseIdentity, explainMissingDatabase(d.LiveURL, err)
 	}
 	if err != nil {
-		return target, live.DatabaseIdentity, noAnswerError(database, "its url", err)
+		return target, live.DatabaseIdentity, noAnswerError(d.Name, "its url", err)
 	}
 
 	setting := "restore_url"
-	if restoreErr == nil && !live.isOnSameServer(restoreServer) && config.ReplaceURL != "" {
-		owner, ownerErr := readRunningDatabase(ctx, config.ReplaceURL)
+	if restoreErr == nil && !live.isOnSameServer(restoreServer) && d.ReplaceURL != "" {
+		owner, ownerErr := readRunningDatabase(ctx, d.ReplaceURL)
 		if ownerErr != nil || !owner.isOnSameServer(restoreServer) { // url may lead to a replica
-			target.URL, setting = config.ReplaceURL, "migrate_url"
+			target.URL, setting = d.ReplaceURL, "migrate_url"
 			restoreServer, restoreErr = owner, ownerErr
 		}
 	}
 	if restoreErr != nil {
-		return target, live.DatabaseIdentity, noAnswerError(database, "its "+setting, restoreErr)
+		return target, live.DatabaseIdentity, noAnswerError(d.Name, "its "+setting, restoreErr)
 	}
 
 	if !live.isOnSameServer(restoreServer) && !live.isReplicaOf(restoreServer) {
 		return target, live.DatabaseIdentity, &ops.Error{
-			Message: setting + " leads to another server than " + ops.PrintableName(database) + ", so the restore cannot replace it.",
-			Hint:    "Restore into a new database, or set migrate_url to the server of the live database.",
+			Message: setting + " leads to another server than " + ops.PrintableName(d.Name) +
+				", so the restore cannot replace it.",
+			Hint: "Restore into a new database, or set migrate_url to the server of the live database.",
 		}
 	}
 	target.Name = live.Database
 	target.ReplacesLive = true
-	target.OwnerRole = config.OwnerRole()
+	target.OwnerRole = d.OwnerRole()
 	return target, live.DatabaseIdentity, nil
 }
 

@@ -218,6 +218,17 @@ func (s *Service) ListReplacedDatabases(ctx context.Context, database string) (_
 	return replaced, live, markRetryableIfUnreachable(err)
 }
 
+// FindUnsavedRows says which rows of a replaced database the restore has not brought back, and how to copy them.
+func (s *Service) FindUnsavedRows(
+	ctx context.Context, database string, replaced restore.RetainedDatabase,
+) restore.UnsavedRows {
+	config := s.databases[database]
+	return dbserver.FindUnsavedRows(ctx, config.LiveURL, replaced, func(id backup.ID) backup.Backup {
+		b, _ := s.Get(ctx, database, id) // the backup may be deleted
+		return b
+	})
+}
+
 // UndoRestore makes a replaced database the live one again.
 func (s *Service) UndoRestore(ctx context.Context, database, replaced string, origin Origin, progress ops.Progress) (restore.Report, error) {
 	target, err := s.resolveRestoreTarget(ctx, database, origin, Destination{ReplacesLive: true})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
@@ -14,7 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/scratchdb"
 )
 
-// Only a member of a role can give objects to it. dbbot's role never joins such a role directly. It joins a temporary
+// Only a member of a role can give objects to it. dbbot's role does not join it directly for that. It joins a temporary
 // role of this session, which joins the others. Dropping the temporary role ends exactly these memberships, and keeps
 // those that existed before and those of concurrent restores. If the process dies, dropOrphanedRoles drops it.
 
@@ -72,6 +73,31 @@ func (s *Server) JoinRoles(ctx context.Context, names []string, id backup.ID) er
 		s.joinedRoles = append(s.joinedRoles, name)
 	}
 	return nil
+}
+
+// JoinRolesPermanently makes dbbot's role a direct member of roles that the restore has created, even if ctx has ended.
+func (s *Server) JoinRolesPermanently(ctx context.Context, names []string) *ops.Error {
+	if len(names) == 0 {
+		return nil
+	}
+
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), QueryTimeout)
+	defer cancel()
+
+	grants := ops.Map(names, func(name string) string { return s.buildGrantSQL(name, connect.QuoteIdent(s.Role)) })
+	sql := strings.Join(grants, "; ")
+	err := s.ensureConnected(ctx)
+	if err == nil {
+		err = s.Exec(ctx, QueryTimeout, sql)
+	}
+	if err == nil {
+		return nil
+	}
+	return &ops.Error{
+		Message: ops.PrintableName(s.Role) + " could not stay a member: " + restore.FormatReason(err) + ".",
+		Hint:    "Run: " + ops.RedactedExcerpt(sql) + ";",
+		Cause:   err,
+	}
 }
 
 func (s *Server) createTemporaryRole(ctx context.Context, id backup.ID) error {

@@ -29,6 +29,36 @@ func ListReplacedDatabases(ctx context.Context, url ops.Secret, liveName string)
 	})
 }
 
+// NameUse says what a name means on a server.
+type NameUse struct {
+	Exists      bool // a database has the name
+	IsOwner     bool // the login is a member of its owner
+	HasReplaced bool // the server retains a database that had the name
+}
+
+// ReadNameUse finds out whether a restore, an undo or a deletion can mean a database of this server.
+func ReadNameUse(ctx context.Context, url ops.Secret, name string) (use NameUse, _ error) {
+	s, err := Connect(ctx, restore.Target{URL: url}, "dbbot")
+	if err != nil {
+		return use, err
+	}
+	defer s.Close()
+
+	const useSQL = `SELECT count(*) > 0, coalesce(bool_or(pg_has_role(datdba, 'MEMBER')), false)
+		FROM pg_database WHERE datname = $1`
+	if err := s.Conn.QueryRow(ctx, useSQL, name).Scan(&use.Exists, &use.IsOwner); err != nil {
+		return use, ExplainServerError(err)
+	}
+
+	marks, err := s.readMarks(ctx)
+	for _, mark := range marks {
+		if mark.Purpose.IsRetained() && mark.LiveName == name {
+			use.HasReplaced = true
+		}
+	}
+	return use, err
+}
+
 // ListRestoredCopies returns the databases that were made to inspect backups.
 func ListRestoredCopies(ctx context.Context, url ops.Secret) ([]restore.RetainedDatabase, error) {
 	return listRetainedDatabases(ctx, url, func(k restore.RetainedDatabase) bool { return !k.DropAt.IsZero() })

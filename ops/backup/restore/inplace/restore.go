@@ -53,6 +53,7 @@ func Restore(
 		return dbserver.ExplainServerError(err)
 	}
 	run.replacesUsers = plan.Current.DataLoss.RemovedUsers > 0
+	run.unsavedTables = plan.Current.DataLoss.ListUnsavedTables()
 	fillSQL, err := run.stageServiceRows(ctx, a)
 	if err == nil {
 		err = run.listRemainingWork(ctx, a)
@@ -158,6 +159,7 @@ func Undo(
 
 	run.wanted = cmp.Or(saved.schema, run.current)
 	run.wantedProperties = run.wanted.Source.Backup.DatabaseProperties
+	run.unsavedTables = s.Mark.Unsaved
 	run.changedServiceTables = ops.Filter(run.serviceTables, saved.hasTable)
 	run.loadRows = func() error {
 		if err := run.loadSavedRows(ctx, source, saved); err != nil {

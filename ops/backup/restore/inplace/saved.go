@@ -52,6 +52,17 @@ func (s savedTable) listColumns() []string { return slices.Sorted(maps.Keys(s.Co
 
 func (s savedApplication) hasTable(t savedTable) bool { return slices.ContainsFunc(s.tables, t.isSame) }
 
+// addPartitions names the saved tables that have the rows of a partitioned table.
+func (s savedApplication) addPartitions(table restore.UnsavedTable) restore.UnsavedTable {
+	root, _ := ops.Find(s.tables, func(t savedTable) bool { return t.Schema+"."+t.Name == table.Name })
+	for _, part := range s.tables {
+		if root.IsPartitioned && !part.IsPartitioned && part.RootName == root.QuotedName {
+			table.Partitions = append(table.Partitions, part.QuotedName)
+		}
+	}
+	return table
+}
+
 // readTables lists the tables that meet a condition, oldest first.
 func readTables(ctx context.Context, conn *pgx.Conn, conditionSQL string) ([]savedTable, error) {
 	const tablesSQL = `SELECT nspname::text, relname::text, c.oid::regclass::text,

@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
@@ -112,6 +113,7 @@ func (o *Outcome) addDifferences(want, got backup.Inventory) {
 		return w.CountError == "" && slices.ContainsFunc(got.ExtensionTables, hasSameCount)
 	})
 	o.ExcludedRows = backup.Inventory{ExtensionTables: notRestored}.DescribeExcludedExtensionRows()
+	o.ExcludedTables = ops.Map(notRestored, func(t backup.Table) string { return t.Schema + "." + t.Name })
 	objects := func(i backup.Inventory) backup.Inventory {
 		return backup.Inventory{Extensions: i.Extensions, ObjectCounts: i.ObjectCounts, ObjectDigests: i.ObjectDigests}
 	}

@@ -57,6 +57,8 @@ type Outcome struct {
 	Notes        []string
 	Differences  []string // other differences from the manifest, one sentence each
 	ExcludedRows string   // rows that no dump contains, according to the manifest; may be empty
+
+	ExcludedTables []string // the tables of ExcludedRows, with their schemas
 }
 
 // applicationSearchPathSQL builds a search path: first the schemas in the given settings, then public, then the schemas of

@@ -95,6 +95,7 @@ func fillAndConfigure(
 	report.IncompleteTables = outcome.IncompleteTables
 	report.IncompleteObjects = append(report.IncompleteObjects, outcome.IncompleteObjects...)
 	report.ExcludedRows = outcome.ExcludedRows
+	report.ExcludedTables = outcome.ExcludedTables
 	if outcome.ExcludedRows != "" {
 		report.IncompleteTables = append(report.IncompleteTables, outcome.ExcludedRows)
 	}

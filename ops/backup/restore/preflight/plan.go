@@ -26,6 +26,7 @@ type Plan struct {
 	otherSchemas   []string // those that a restore in place leaves as they are
 	foreignOwners  []string // owners that dbbot's role is not a member of
 	RolesToJoin    []string // owners that dbbot's role joins for the duration of the restore
+	RolesToKeep    []string // owners that the restore creates, and of which dbbot's role stays a member
 	LastingNotes   []string // those of Notes that still apply after the restore
 	databaseExists bool     // on the server, under the name of the target
 	createDBFault  string   // the one of Faults that says that the role cannot create databases; may be empty
@@ -65,6 +66,7 @@ func PlanRestore(ctx context.Context, s *dbserver.Server, source restore.Source)
 	for _, note := range other.notes {
 		plan.addLastingNote("%s", note)
 	}
+	planNewOwners(ctx, s, source.Backup, &plan)
 	if !s.RestoresInPlace() {
 		plan.addExtensionNotes()
 	}
@@ -193,19 +195,15 @@ func checkRoles(ctx context.Context, s *dbserver.Server, b backup.Backup, plan *
 			"Run CREATE ROLE … NOLOGIN for each, or give our role CREATEROLE.",
 			ops.PrintableName(s.Role), restore.JoinNames(plan.MissingRoles))
 	}
-	owners := b.Owners
-	if owners == nil {
-		owners = b.Roles
-	}
 	var err error
-	plan.foreignOwners, plan.RolesToJoin, err = s.FindMissingMemberships(ctx, owners)
+	plan.foreignOwners, plan.RolesToJoin, err = s.FindMissingMemberships(ctx, listOwners(b))
 	if err != nil || s.IsSuperuser {
 		return err
 	}
 	plan.Omissions.foreignRoles = slices.DeleteFunc(plan.Omissions.foreignRoles, func(role string) bool {
 		return slices.Contains(plan.RolesToJoin, role)
 	})
-	addMembershipNotes(ctx, s, owners, plan)
+	addMembershipNote(s, plan)
 	if len(plan.foreignOwners) > 0 {
 		plan.FallbackOwner = s.Role
 		owners := ops.RedactedExcerpt(strings.Join(plan.foreignOwners, ", "))
@@ -220,24 +218,45 @@ func checkRoles(ctx context.Context, s *dbserver.Server, b backup.Backup, plan *
 	return nil
 }
 
-// addMembershipNotes says which owners dbbot's role joins, and what it cannot do when those memberships have ended.
-func addMembershipNotes(ctx context.Context, s *dbserver.Server, owners []string, plan *Plan) {
-	role := ops.PrintableName(s.Role)
+// listOwners returns all roles of an old backup, which does not record its owners.
+func listOwners(b backup.Backup) []string {
+	if b.Owners == nil {
+		return b.Roles
+	}
+	return b.Owners
+}
+
+// addMembershipNote says which existing owners dbbot's role joins, and for how long.
+func addMembershipNote(s *dbserver.Server, plan *Plan) {
 	period := "only during the restore"
 	if s.Target.IsCopy() {
 		period = "until the copy is deleted"
 	}
 	if len(plan.RolesToJoin) > 0 {
 		plan.addLastingNote("%s is a member of %s %s, to restore the owners of objects.",
-			role, restore.JoinNames(plan.RolesToJoin), period)
+			ops.PrintableName(s.Role), restore.JoinNames(plan.RolesToJoin), period)
+	}
+}
+
+// planNewOwners lets the administrator of a new server use the restored tables. A role that the restore creates owns
+// nothing else, so the membership opens no existing table. The login of another environment gets none.
+func planNewOwners(ctx context.Context, s *dbserver.Server, b backup.Backup, plan *Plan) {
+	newOwners := ops.Filter(plan.MissingRoles, func(name string) bool { return slices.Contains(listOwners(b), name) })
+	if len(newOwners) == 0 || s.IsSuperuser || !s.CanCreateRoles || s.Target.IsCopy() {
+		return
 	}
 
-	newOwners := ops.Filter(plan.MissingRoles, func(name string) bool { return slices.Contains(owners, name) })
-	if len(newOwners) > 0 && s.CanCreateRoles && !s.Target.IsCopy() {
+	role := ops.PrintableName(s.Role)
+	if s.Target.IsOtherDatabase || plan.ReplacesOtherDatabase {
 		plan.addLastingNote("After the restore, %s cannot use the objects of %s. "+
 			"If your application or migrations log in as %[1]s, run: %[3]s.",
 			role, restore.JoinNames(newOwners), formatGrantToSelf(ctx, s, newOwners))
+		return
 	}
+
+	plan.RolesToKeep = newOwners
+	plan.addLastingNote("%s stays a member of the new %s %s, so that it can use the restored objects.",
+		role, ops.Plural(len(newOwners), "role", "roles"), restore.JoinNames(newOwners))
 }
 
 func formatGrantToSelf(ctx context.Context, s *dbserver.Server, roles []string) string {

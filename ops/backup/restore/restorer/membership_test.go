@@ -188,6 +188,51 @@ func TestMembershipForACopyEndsWithTheCopy(t *testing.T) {
 	expectMemberships(t, server.super, before)
 }
 
+func TestAdministratorStaysAMemberOnlyOfOwnersThatItsOwnRestoreCreates(t *testing.T) {
+	source := newManagedServer(t).source
+
+	for name, tt := range map[string]struct {
+		prepareSQL  string // in the database shop
+		target      restore.Target
+		staysMember bool
+	}{
+		"over an empty database": {target: restore.Target{Name: "shop", ReplacesLive: true}, staysMember: true},
+		"into a new database":    {target: restore.Target{Name: "shop_new"}, staysMember: true},
+		"a copy":                 {target: restore.Target{Name: "copy", DropAt: time.Now().Add(time.Hour)}},
+		"another environment":    {target: restore.Target{Name: "shop", ReplacesLive: true, IsOtherDatabase: true}},
+		"a database in use":      {"CREATE TABLE notes ()", restore.Target{Name: "shop", ReplacesLive: true}, false},
+		"an existing owner":      {"CREATE ROLE shop_owner", restore.Target{Name: "shop_new"}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			super := clustertest.Start(t, nil).URL("postgres")
+			clustertest.Exec(t, super, adminRoleSQL, "CREATE DATABASE shop OWNER admin")
+			admin := clustertest.URLForRole(t, super, "admin", "stone")
+			if tt.prepareSQL != "" {
+				clustertest.Exec(t, URLForDatabase(t, admin, "shop"), tt.prepareSQL)
+			}
+
+			tt.target.URL = ops.Secret(admin)
+			_, err := restorer.Restore(t.Context(), source, tt.target, IgnoreProgress)
+			Must(t, err)
+			if tt.target.IsCopy() {
+				_, err = dbserver.DropRetainedDatabase(t.Context(), tt.target, tt.target.Name)
+				Must(t, err)
+			}
+
+			want := "admin"
+			if tt.staysMember {
+				want = "admin shop_owner"
+				clustertest.Exec(t, URLForDatabase(t, admin, tt.target.Name), "SELECT count(*) FROM orders")
+			}
+			const usableSQL = `SELECT string_agg(rolname, ' ' ORDER BY rolname) FROM pg_roles
+				WHERE pg_has_role('admin', oid, 'USAGE') AND rolname !~ '^pg_'`
+			if got := QueryText(t, super, usableSQL); got != want {
+				t.Errorf("admin has the privileges of %q, want %q", got, want)
+			}
+		})
+	}
+}
+
 func TestNewServerWorksAfterTheMembershipsHaveEnded(t *testing.T) {
 	source := newManagedServer(t).source
 	super := clustertest.Start(t, nil).URL("postgres")
@@ -203,7 +248,8 @@ func TestNewServerWorksAfterTheMembershipsHaveEnded(t *testing.T) {
 
 	_, err := restoreOver(t.Context(), source, target, IgnoreProgress)
 	Must(t, err)
-	expectNoMembership("the restore")
+	clustertest.Exec(t, string(target.URL), "REVOKE shop_owner FROM admin")
+	expectNoMembership("the restore and a REVOKE")
 
 	report, err := restoreOver(t.Context(), source, target, IgnoreProgress)
 	Must(t, err)

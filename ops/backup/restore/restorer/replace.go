@@ -58,6 +58,8 @@ func replaceLive(
 		if err := checkMayReplace(report, source.Backup); err != nil {
 			return err
 		}
+		d.Mark.Unsaved = slices.Concat(plan.Current.DataLoss.ListUnsavedTables(),
+			restore.NewUnsavedTables(report.ExcludedTables))
 		retainedName, err := swapWithLive(ctx, d, guard, plan.ReplacedDatabase.RetainedName, restore.PurposeReplaced,
 			report, progress)
 		report.Name = live

@@ -100,6 +100,7 @@ func undoReplacement(
 	}
 	d := &dbserver.Scratch{Server: s, Name: retained.Name, Mark: retained.Mark}
 	d.Mark.IncompleteCount = 0
+	d.Mark.Unsaved = retained.Mark.ListUnsavedAfterUndo()
 	report.RetainedIsUndone = !retained.IsUndone
 	if retained.IsInPlace {
 		return inplace.Undo(ctx, d, guard, newName, report, progress)
@@ -176,5 +177,12 @@ func Restore(
 		}
 		err = load.IntoScratch(ctx, server, s, plan, s.Backup.DatabaseProperties, &r, progress, finish)
 	}
-	return r, err
+	if err != nil {
+		return r, err
+	}
+
+	if failure := server.JoinRolesPermanently(ctx, plan.RolesToKeep); failure != nil {
+		r.Notes = append(r.Notes, failure.MessageWithHint())
+	}
+	return r, nil
 }

@@ -1,0 +1,223 @@
+package backupcmd
+
+import (
+	"context"
+	"time"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/services"
+	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup/restore/dbserver"
+	"github.com/dbbot/dbbot/ops/backup/service"
+	"github.com/dbbot/dbbot/ops/shell"
+)
+
+// lookupTimeout limits a question to a server or store before the preview. It includes a cold start.
+const lookupTimeout = 20 * time.Second
+
+// liveTarget is the database that the name after into, over, undo or release means. That is first a name on the server
+// of --server, or else on the servers of the backup's database. Otherwise it is a configured name.
+type liveTarget struct {
+	typedName     string
+	name          string // on its server
+	isServerNamed bool   // by --server or DBBOT_SERVER_URL
+	doubt         string // why the name might mean another database; may be empty
+
+	config     config.Config   // zero if there is no usable one
+	configured config.Database // zero if the configuration lacks the target
+}
+
+// newLiveTarget also reads the configuration with --store, to name the environment. A restore must work without
+// one, so a missing or faulty file only leaves the target's environment unknown.
+func (r RestoreCommand) newLiveTarget(p *terminal.Process, typedName string) (*liveTarget, error) {
+	server, err := r.ServerURL(p)
+	target := &liveTarget{typedName: typedName, name: typedName, isServerNamed: server != ""}
+	if cfg, loadErr := config.Load(r.Config, p.Env, config.Need{}); loadErr == nil {
+		target.config = cfg
+	}
+	return target, err
+}
+
+// findNamesake returns the database that has the typed name in the configuration file, or the zero value. Without a
+// file, dbbot has chosen the name itself.
+func (t *liveTarget) findNamesake() config.Database {
+	if t.config.Path == "" {
+		return config.Database{}
+	}
+	return t.config.Database(t.typedName)
+}
+
+// applyConfiguredName gives source the server and login of the configured database, if the typed name means that one.
+// meansServer says whether the name means something on one of the servers, which are source's own.
+func (t *liveTarget) applyConfiguredName(
+	ctx context.Context, source *service.Database, servers []ops.Secret, meansServer func(dbserver.NameUse) bool,
+) error {
+	namesake := t.findNamesake()
+	if t.isServerNamed || namesake.Name == "" {
+		return nil
+	}
+
+	wanted := services.BackupDatabaseAtProvider(t.config, namesake)
+	for _, url := range servers {
+		use, err := readNameUse(ctx, url, t.typedName)
+		if err != nil && (namesake.Name == source.Name || namesake.Target().IsProduction()) {
+			return err // a script may mean a database of that server
+		}
+		if err != nil {
+			t.doubt = "dbbot could not check whether the server of " + ops.PrintableName(source.Name) +
+				" also has a database " + ops.PrintableName(t.typedName) + "."
+			continue
+		}
+
+		needsOwnLogin := use.Exists && !use.IsOwner && wanted.HasName(t.typedName) && wanted.IsOnServer(ctx, url)
+		if meansServer(use) && !needsOwnLogin {
+			return nil
+		}
+	}
+
+	url, name, err := wanted.FindLiveServer(ctx)
+	if err != nil {
+		return err
+	}
+	t.name = name
+	t.configured = namesake
+	source.RestoreURL = url
+	source.ReplaceURL = ""
+	source.IsRestoreServerNamed = true
+	source.ReadLiveSpace = wanted.ReadLiveSpace
+	source.DiskBytes = wanted.DiskBytes
+	return nil
+}
+
+// applyToReplacement is applyConfiguredName for over, which uses migrate_url only for the backup's own database.
+func (t *liveTarget) applyToReplacement(ctx context.Context, source *service.Database) error {
+	searched := *source
+	if !source.HasName(t.typedName) {
+		searched.ReplaceURL = ""
+	}
+
+	exists := func(use dbserver.NameUse) bool { return use.Exists }
+	return t.applyConfiguredName(ctx, source, listRestoreServers(searched), exists)
+}
+
+func listRestoreServers(d service.Database) []ops.Secret {
+	return ops.Filter([]ops.Secret{d.RestoreURL, d.ReplaceURL}, func(url ops.Secret) bool { return url != "" })
+}
+
+func readNameUse(ctx context.Context, url ops.Secret, name string) (dbserver.NameUse, error) {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	return dbserver.ReadNameUse(ctx, url, name)
+}
+
+// identify finds the target in the configuration. If several entries lead to it, the one with preferredName wins.
+func (t *liveTarget) identify(ctx context.Context, server ops.Secret, preferredName string) {
+	if t.configured.Name != "" {
+		return
+	}
+
+	matches := ops.MapParallel(t.config.Databases, func(d config.Database) bool {
+		candidate := services.BackupDatabase(d)
+		return candidate.HasName(t.name) && candidate.IsOnServer(ctx, server)
+	})
+	for i, d := range t.config.Databases {
+		isBetter := t.configured.Name == "" || d.Name == preferredName
+		if matches[i] && isBetter {
+			t.configured = d
+		}
+	}
+}
+
+// listOtherMeanings returns the configured databases, apart from the target, that have the typed name in the
+// configuration or on their server.
+func (t *liveTarget) listOtherMeanings() []config.Database {
+	if t.config.Path == "" {
+		return nil
+	}
+	return ops.Filter(t.config.Databases, func(d config.Database) bool {
+		hasName := d.Name == t.typedName || services.BackupDatabase(d).HasName(t.typedName)
+		return hasName && d.Name != t.configured.Name
+	})
+}
+
+// describe returns "shop (production)". For a database outside the configuration, it says so.
+func (t *liveTarget) describe() string {
+	if t.configured.Name == "" {
+		return ops.PrintableName(t.name) + " (unknown environment)"
+	}
+	return describeDatabase(t.configured.Name, t.configured.Environment)
+}
+
+// formatHeading returns the first lines of a preview: what changes, and what else the name could mean.
+func (t *liveTarget) formatHeading(action string) []string {
+	lines := []string{action + " " + t.describe() + "."}
+	if t.doubt != "" {
+		lines = append(lines, "WARNING: "+t.doubt)
+	}
+	for _, other := range t.listOtherMeanings() {
+		lines = append(lines, "WARNING: "+t.describeOtherMeaning(other))
+	}
+	return lines
+}
+
+func (t *liveTarget) describeOtherMeaning(other config.Database) string {
+	name := ops.PrintableName(t.typedName)
+	text := name + " could also mean " + describeDatabase(other.Name, other.Environment) + ", which does not change."
+	switch {
+	case t.isServerNamed:
+		return text + " --server or DBBOT_SERVER_URL has chosen the server."
+	case other.Name == t.typedName:
+		return text + " To choose that one, name its server in DBBOT_SERVER_URL, and write its name on that server."
+	}
+	return text + " To choose that one, write " + ops.PrintableName(other.Name) + " instead of " + name + "."
+}
+
+// checkIsNoOtherServersName refuses the name that a configured database has on another server than the target's. The
+// usual advice for a missing database would create it on the wrong server.
+func (t *liveTarget) checkIsNoOtherServersName(ctx context.Context, server ops.Secret) error {
+	others := t.listOtherMeanings()
+	if t.isServerNamed || t.configured.Name != "" || len(others) == 0 {
+		return nil
+	}
+
+	use, err := readNameUse(ctx, server, t.name)
+	if err != nil || use.Exists {
+		return err
+	}
+	names := ops.Map(others, func(d config.Database) string { return d.Name })
+	return &ops.Error{
+		Message: "The server of the backup's database has no database " + ops.PrintableName(t.name) + ".",
+		Hint:    "After over, write the configured name: " + ops.JoinNames(names, len(names)) + ".",
+	}
+}
+
+// suggestOwnLogin adds a way out to a refusal, if the target has a login of its own that the typed name does not use.
+func (t *liveTarget) suggestOwnLogin(refusal error, sourceName string) error {
+	isOtherDatabase := t.configured.Name != "" && t.configured.Name != sourceName
+	if t.isServerNamed || !isOtherDatabase || t.configured.Name == t.typedName {
+		return refusal
+	}
+
+	name := ops.PrintableName(t.configured.Name)
+	return &ops.Error{
+		Message: ops.ErrorMessage(refusal, ""),
+		Hint:    "Nothing was changed. To use the login of " + name + ", write: over " + name,
+		Cause:   refusal,
+	}
+}
+
+// formatTargetWords returns the words with which a later command finds the same target.
+func (r RestoreCommand) formatTargetWords(target *liveTarget) string {
+	words := shell.Quote(target.typedName)
+	if r.Server != "" {
+		words += " --server " + shell.Quote(r.Server)
+	}
+	if r.Config != "" {
+		words += " --config " + shell.Quote(r.Config)
+	}
+	if r.Database != "" && r.Store == "" && !target.isServerNamed && target.name == target.typedName {
+		words += " --database " + shell.Quote(r.Database)
+	}
+	return words
+}
