@@ -114,6 +114,7 @@ func isNamedInError(o changed.Object, names map[string]string) bool {
 	}
 	isOwnTable := isSame("table", o.Table) || isSame("model", o.Table)
 	mayBeOwnTable := isOwnTable || names["table"]+names["model"] == ""
+	isAboutWholeTable := names["column"]+names["columns"]+names["constraint"] == ""
 
 	switch o.Kind {
 	case changed.Function:
@@ -124,9 +125,9 @@ func isNamedInError(o changed.Object, names map[string]string) bool {
 	case changed.Column:
 		return isSame("column", o.Name) && mayBeOwnTable
 	case changed.TableRules:
-		return isOwnTable && names["column"]+names["columns"]+names["constraint"] == ""
+		return isOwnTable && isAboutWholeTable
 	default:
-		return isOwnTable
+		return isOwnTable && (isAboutWholeTable || !o.IsCreated)
 	}
 }
 

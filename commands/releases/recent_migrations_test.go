@@ -95,6 +95,7 @@ func TestPastedErrorNamesRecentMigrationThatChangedItsObject(t *testing.T) {
 
 		`duplicate key value violates unique constraint "tags_code_key"`:               "",
 		`null value in column "city" of relation "shops" violates not-null constraint`: "",
+		`column gifts.note does not exist`:                                             "",
 		`column carts.fax does not exist`:                                              "",
 		`permission denied for table carts`:                                            "",
 	} {

@@ -32,6 +32,7 @@ type Object struct {
 	Table string // empty for a function, and for an index that the file drops
 	Name  string // empty for the kinds Table and TableRules, and for an index that PostgreSQL names
 
+	IsCreated      bool // of the kind Table; otherwise it is dropped or renamed
 	SetsSearchPath bool // of a function, which may then miss objects that exist
 }
 
@@ -47,7 +48,7 @@ func ListObjects(file script.Script) (objects []Object) {
 
 func readStatement(n *pg.Node) []Object {
 	if created := sqltree.CreatedRelation(n); created != nil {
-		return []Object{{Kind: Table, Table: created.GetRelname()}}
+		return []Object{{Kind: Table, Table: created.GetRelname(), IsCreated: true}}
 	}
 
 	switch s := n.GetNode().(type) {
