@@ -169,10 +169,11 @@ func (drizzle) CreateTableSQL(schema, table string) string {
 		"CREATE TABLE IF NOT EXISTS " + table + " (id SERIAL PRIMARY KEY, hash text NOT NULL, created_at bigint);\n"
 }
 
-func (drizzle) StartCheck(s HistoryStep) HistoryStatement {
+func (d drizzle) StartCheck(s HistoryStep) HistoryStatement {
 	version, rows := s.To, NoRow
 	if s.Down {
-		version, rows = s.From, OneRow
+		version = d.RecordedVersion(s.Migration)
+		rows = OneRow
 	}
 	sql := "SELECT FROM " + s.Table + " t WHERE " + toolhistory.DrizzleVersionSQL + " = $1 AND t.hash = $2"
 	return HistoryStatement{SQL: sql, Args: []any{version, s.Migration.Up.Sum}, Rows: rows}

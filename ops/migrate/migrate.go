@@ -92,6 +92,11 @@ type File struct {
 	IsOfPrisma8 bool
 	Operations  []Operation
 
+	// IsGenerated means that dbbot has written this down file from the definitions in the database. These may contain
+	// secrets that no file of the repository has, so people see only GetShownSQL.
+	IsGenerated bool
+	shownSQL    string
+
 	isCommittedAtEnd bool   // the tool commits a transaction that the file leaves open
 	refusalReason    string // why a migration of Prisma 8 cannot run, apart from its SQL
 }
@@ -138,7 +143,7 @@ func (m Migration) IsReversible() bool {
 		return false
 	}
 	isEmptyUp := m.Up != nil && m.Up.IsBlank()
-	return isEmptyUp || !m.Down.IsBlank()
+	return isEmptyUp || m.Down.IsGenerated || !m.Down.IsBlank()
 }
 
 // HasOwnDirectory reports whether the migration is a directory with a file, as those of Prisma and Drizzle 1.0 are.

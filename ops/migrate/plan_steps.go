@@ -138,7 +138,7 @@ func (s Status) PlanDown(stepCount int) ([]Step, error) {
 	if err := s.checkCanRun(); err != nil {
 		return nil, err
 	}
-	applied := s.Tool.Definition().appliedNewestFirst(s)
+	applied := s.listAppliedNewestFirst()
 	switch {
 	case len(applied) == 0:
 		return nil, &ops.Error{Message: "There is no applied migration to undo."}
@@ -187,7 +187,11 @@ func (s Status) checkReversible(m Migration) error {
 		}
 	case m.Down == nil:
 		definition := s.Tool.Definition()
-		return &ops.Error{Message: name + " " + definition.missingDownReason + ".", Hint: definition.missingDownHint}
+		return &ops.Error{
+			Message: name + " " + definition.missingDownReason + ".",
+			Hint:    definition.missingDownHint,
+			Cause:   irreversibleError{m.Name},
+		}
 	case !m.IsReversible():
 		subject := ops.PrintableName(m.Down.Path)
 		if m.Down.section != nil {
@@ -196,6 +200,7 @@ func (s Status) checkReversible(m Migration) error {
 		return &ops.Error{
 			Message: subject + " is empty: it would change the version, but no tables.",
 			Hint:    "Write one, or restore a backup.",
+			Cause:   irreversibleError{m.Name},
 		}
 	}
 	return nil
@@ -206,7 +211,7 @@ func (s Status) PlanGoto(to string) ([]Step, error) {
 	if err := s.checkCanRun(); err != nil {
 		return nil, err
 	}
-	applied := s.Tool.Definition().appliedNewestFirst(s)
+	applied := s.listAppliedNewestFirst()
 	if to == NoVersion {
 		return s.PlanDown(len(applied))
 	}

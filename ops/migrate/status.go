@@ -48,6 +48,8 @@ type Status struct {
 	currentName string    // for CurrentName, if it does not follow from CurrentVersion
 
 	missingWithAccepted []string // MissingFromFolder, with those that somebody has accepted
+
+	reversed []Migration // see WithReverses
 }
 
 // HistoryRows returns the rows of the tool's own table or, for Prisma 8, of its ledger.

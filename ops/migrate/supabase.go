@@ -218,20 +218,31 @@ func (supabase) CreateTableSQL(schema, table string) string {
 		"ALTER TABLE " + table + " ADD COLUMN IF NOT EXISTS name text;\n"
 }
 
-func (supabase) StartCheck(s HistoryStep) HistoryStatement {
-	return HistoryStatement{SQL: "SELECT FROM " + s.Table + " WHERE version = $1", Args: []any{s.To}, Rows: NoRow}
+func (s supabase) StartCheck(step HistoryStep) HistoryStatement {
+	sql := "SELECT FROM " + step.Table + " WHERE version = $1"
+	version := s.RecordedVersion(step.Migration)
+	if step.Down {
+		return HistoryStatement{SQL: sql + " FOR UPDATE", Args: []any{version}, Rows: OneRow}
+	}
+	return HistoryStatement{SQL: sql, Args: []any{version}, Rows: NoRow}
 }
 
 func (s supabase) UnfinishedRow(step HistoryStep) HistoryStatement { return s.StartCheck(step) }
 
 // Start makes the CLI wait until the end of the transaction, and then fail. Without a lock it could run the file at the same time.
 func (supabase) Start(s HistoryStep) []HistoryStatement {
+	if s.Down {
+		return nil
+	}
 	return []HistoryStatement{{
 		SQL: "INSERT INTO " + s.Table + " (version) VALUES ($1) ON CONFLICT DO NOTHING", Args: []any{s.To}, Rows: OneRow,
 	}}
 }
 
 func (s supabase) End(step HistoryStep) []HistoryStatement {
+	if step.Down {
+		return s.MarkRolledBack(step.Table, step.Migration)
+	}
 	return s.MarkApplied(step.Table, step.Migration)
 }
 

@@ -131,5 +131,10 @@ func (s *session) Rehearse(ctx context.Context, steps []lint.ParsedStep, origin 
 	options := *s.service.databases[s.database].Rehearsal
 	options.CopiesSmallTables = options.CopiesSmallTables && origin == review.Merged
 	options.OmitsScratchRows = options.ScratchServerURL != "" && origin != review.Merged
+	options.PreparesReverses = origin == review.Merged && !s.service.runsOnlySQL && canBeReversed(steps)
 	return s.service.rehearser.Rehearse(ctx, options, s.conn, steps)
+}
+
+func canBeReversed(steps []lint.ParsedStep) bool {
+	return !steps[0].Step.Down && !steps[0].Step.File().IsOfPrisma8
 }

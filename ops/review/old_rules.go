@@ -17,7 +17,7 @@ func (e Evidence) maskOldRules() {
 
 	var files []string
 	for _, step := range e.TracedSteps {
-		files = append(files, string(step.Step.File().SQL))
+		files = append(files, step.Step.File().GetShownSQL())
 	}
 
 	mask := definition.NewMask(files)

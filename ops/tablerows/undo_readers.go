@@ -38,8 +38,7 @@ func (u UndoTable) setReaders(ctx context.Context, tx *pgx.Conn, tables []string
 		return u.grantReading(ctx, tx, difference.Missing)
 	}
 
-	revokeSQL := fmt.Sprintf("REVOKE ALL ON %s FROM %s CASCADE", u, strings.Join(difference.Excess, ", "))
-	if err := connect.ExecScript(ctx, tx, revokeSQL); err != nil {
+	if err := u.revokeReading(ctx, tx, difference.Excess); err != nil {
 		return err
 	}
 	return u.addReaders(ctx, tx, tables) // members of the revoked roles may need their own privilege now
@@ -58,4 +57,12 @@ func (u UndoTable) grantReading(ctx context.Context, tx *pgx.Conn, quotedRoles [
 		return nil
 	}
 	return connect.ExecScript(ctx, tx, fmt.Sprintf("GRANT SELECT ON %s TO %s", u, strings.Join(quotedRoles, ", ")))
+}
+
+func (u UndoTable) revokeReading(ctx context.Context, tx *pgx.Conn, quotedRoles []string) error {
+	if len(quotedRoles) == 0 {
+		return nil
+	}
+	revokeSQL := fmt.Sprintf("REVOKE ALL ON %s FROM %s CASCADE", u, strings.Join(quotedRoles, ", "))
+	return connect.ExecScript(ctx, tx, revokeSQL)
 }

@@ -126,6 +126,8 @@ type PreparedStep struct {
 	// RunInstead replaces the one statement of a step that is more than SQL. It runs in the transaction that records the request, and
 	// again at each attempt. It is nil for other steps.
 	RunInstead func(ctx context.Context, tx *pgx.Conn) error
+	// Observer prepares the undo of the step. It may be nil.
+	Observer Observer
 }
 
 func ParseSteps(steps []migrate.Step) []PreparedStep {
@@ -208,7 +210,7 @@ func (r *run) runSteps(ctx context.Context, steps []PreparedStep) error {
 			return r.addFinishedStepsToError(r.stoppedError(ctx, ""))
 		}
 		r.warnings = nil
-		if err := r.runStep(ctx, i, s); err != nil {
+		if err := r.runObservedStep(ctx, i, s); err != nil {
 			return r.addFinishedStepsToError(err)
 		}
 		r.reportWarnings(s)

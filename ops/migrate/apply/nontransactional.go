@@ -194,7 +194,7 @@ func (r *run) tryAtomicGroup(
 	if last := p.Script.Statements[end-1]; last.EndsTransaction() {
 		endSQL, bodyEnd = last.Text, end-1
 	}
-	if *runningStatement, err = r.runStatements(ctx, p, firstStatement, bodyEnd); err != nil {
+	if *runningStatement, err = r.runObservedStatements(ctx, p, firstStatement, bodyEnd); err != nil {
 		order.rememberFailedStatement(p, *runningStatement)
 		r.rollBack(ctx)
 		return true, err

@@ -73,7 +73,7 @@ func (r *run) tryTransaction(
 	if p.Step.File().IsOfPrisma8 {
 		f.Statement, err = r.runOperations(ctx, p)
 	} else {
-		f.Statement, err = r.runStatements(ctx, p, 0, len(p.Script.Statements))
+		f.Statement, err = r.runObservedStatements(ctx, p, 0, len(p.Script.Statements))
 	}
 	if err != nil {
 		order.rememberFailedStatement(p, f.Statement)

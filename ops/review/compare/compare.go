@@ -30,6 +30,7 @@ type Application struct {
 	NamedTables []string           // by the migration, without their schemas
 	Migration   []script.Statement // nil if a file could not be parsed
 	Copy        Copy               // nil if the scratch database lacks nothing, and cannot act outside
+	IsGenerated bool               // dbbot has written the migration from the database, so its strings may be secret
 }
 
 // Copy is the scratch database, as far as it differs from the real one.
@@ -155,6 +156,9 @@ func (s *Snapshot) compareDefinitions(after *Snapshot) []definition.Change {
 	}
 
 	statements := ops.Map(s.application.Migration, func(statement script.Statement) string { return statement.Text })
+	if s.application.IsGenerated {
+		statements = nil
+	}
 	return definition.Compare(s.database, after.database, statements)
 }
 

@@ -16,6 +16,8 @@ import (
 type Mask struct {
 	shownSQL string          // the migration, as people see it
 	names    map[string]bool // of roles, relations, columns and enum values
+
+	keepsLayout bool // and the quotes around the body of a function
 }
 
 // NewMask takes the statements of the migration.
@@ -52,7 +54,17 @@ func (m Mask) Apply(sql string) string {
 	return masked.String()
 }
 
+// ApplyToStatement is Apply for a statement that must stay valid SQL. The values of an enum are names.
+func (m Mask) ApplyToStatement(sql string) string {
+	if enumStatement.MatchString(sql) {
+		return script.Redact(sql)
+	}
+	m.keepsLayout = true
+	return m.Apply(sql)
+}
+
 var (
+	enumStatement = lazyregexp.New(`^\s*(?:CREATE|ALTER) TYPE `)
 	// codeWithKeys matches code that signs, encrypts or sends something. Even its short strings may be secret.
 	codeWithKeys = lazyregexp.New(`(?i)hmac|crypt|digest|\bsign\s*\(|\bverify\s*\(|\bhttp|\bmd5|\bsha\d|dblink`)
 	// bodyQuote matches the quote with which PostgreSQL begins the body of a function.
@@ -63,6 +75,8 @@ func (m Mask) writeCode(masked *strings.Builder, sql string, mayUseKeys bool) {
 	var previous [2]string // the last two tokens, in lower case
 	for kind, token := range splitTokens(sql) {
 		switch {
+		case kind == ops.SQLBlank && m.keepsLayout && strings.TrimSpace(token) == "":
+			masked.WriteString(token)
 		case kind == ops.SQLBlank && strings.Contains(token, "\n"):
 			masked.WriteByte('\n')
 		case kind == ops.SQLBlank:
@@ -71,8 +85,15 @@ func (m Mask) writeCode(masked *strings.Builder, sql string, mayUseKeys bool) {
 			masked.WriteString(token)
 		case previous[1] == "as" && bodyQuote.MatchString(token):
 			quote := bodyQuote.FindString(token)
-			masked.WriteByte('\n')
+			opening := "\n"
+			closing := ""
+			if m.keepsLayout {
+				opening = quote
+				closing = quote
+			}
+			masked.WriteString(opening)
 			m.writeCode(masked, strings.TrimSuffix(token[len(quote):], quote), mayUseKeys)
+			masked.WriteString(closing)
 		case m.mayShow(token, previous, mayUseKeys):
 			masked.WriteString(token)
 		default:
@@ -103,6 +124,8 @@ func (m Mask) mayShow(literal string, previous [2]string, mayUseKeys bool) bool 
 	case len(content) <= maxSeparatorLength, m.names[content], strings.Contains(m.shownSQL, literal):
 		return true
 	case previous[0] == "raise" && slices.Contains(levelsForCallers, previous[1]):
+		return true
+	case previous == [2]string{"nextval", "("}: // the name of a sequence
 		return true
 	case slices.Contains(tokensBeforeNames, previous):
 		return plainName.MatchString(content)

@@ -81,6 +81,8 @@ func (r *rehearsalRun) beginComparison(ctx context.Context, scratch *scratchData
 			ProviderSchemas: r.real.providerSchemas, HasRealRows: r.trace.HasRows,
 		},
 		NamedTables: lint.MentionedRelations(r.judgedSteps()), Migration: listStatements(r.judgedSteps()), Copy: r,
+
+		IsGenerated: slices.ContainsFunc(r.steps, func(s lint.ParsedStep) bool { return s.Step.File().IsGenerated }),
 	}
 	if !r.isOnCopiedRows { // the rehearsal without rows has checked the statements
 		application.Workload = r.workload

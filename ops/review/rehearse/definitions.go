@@ -20,6 +20,7 @@ func (r *rehearsalRun) addDefinitionsWithoutRows(ctx context.Context) {
 
 	attempt := r.newAttempt(r.steps)
 	attempt.options.OmitsScratchRows = true
+	attempt.options.PreparesReverses = false
 	if err := attempt.useScratchDatabase(ctx, attempt.runFiles); err != nil {
 		r.rehearser.log.Warn("rehearsal: definitions not compared",
 			"database", r.options.Alias, "cause", ops.Redact(errorWithCause(err)))

@@ -34,6 +34,8 @@ type fileRunner struct {
 
 	hasFailedOutsideTransaction bool
 	afterWaitingSteps           func() error // required if there are such steps
+
+	observer *fileObserver // may be nil
 }
 
 func (r *rehearsalRun) newFileRunner(ctx context.Context, trace *Trace) (*fileRunner, error) {
@@ -69,6 +71,7 @@ func (f *fileRunner) runSteps(ctx context.Context, steps []lint.ParsedStep) erro
 		if err := f.exec(ctx, discardSQL+f.settingsSQL+standInSQL); err != nil {
 			return err
 		}
+		f.observer.readBeforeStep(ctx, f.conn, i, standInSQL != "")
 		refusalReason := cmp.Or(externalAccessReason(s), f.missingExtensionReason(s))
 		f.trace.Steps = append(f.trace.Steps, Step{RefusalReason: refusalReason})
 		if refusalReason != "" {
@@ -102,6 +105,14 @@ func (f *fileRunner) runSteps(ctx context.Context, steps []lint.ParsedStep) erro
 		f.trace.Failure = new(newFailure(i, statementIndex, s, err))
 		return f.findAbsentData(ctx, s, f.trace.Failure)
 	}
+
+	if f.observer == nil {
+		return nil
+	}
+	if err := f.exec(ctx, discardSQL+f.settingsSQL); err != nil {
+		return err
+	}
+	f.observer.readBeforeStep(ctx, f.conn, len(steps), false)
 	return nil
 }
 
@@ -225,6 +236,7 @@ func (f *fileRunner) checkChangesNothingShared(ctx context.Context) error {
 	})
 	batch.Queue(changesSharedSQL).QueryRow(connect.ScanInto(&changesShared))
 	queueExtensionCheck(&batch)
+	f.observer.queueLocks(&batch)
 
 	err := f.conn.SendBatch(ctx, &batch).Close()
 	if !hasRunTriggers {

@@ -71,7 +71,7 @@ func (r *rehearsalRun) findOrRehearse(ctx context.Context, live *apply.Conn) (er
 	r.workload = r.readWorkload(ctx)
 
 	key := fmt.Sprintln(r.options.Alias, r.options.OmitsScratchRows, hashSteps(r.steps), r.real.schema.Fingerprint(nil), r.hashApplication())
-	key += fmt.Sprintln(r.real.maintenanceBytes)
+	key += fmt.Sprintln(r.real.maintenanceBytes, r.options.PreparesReverses)
 	releaseKey, err := r.rehearser.claimKey(ctx, key)
 	if err != nil {
 		return err
@@ -90,6 +90,7 @@ func (r *rehearsalRun) findOrRehearse(ctx context.Context, live *apply.Conn) (er
 	if r.options.CopiesSmallTables {
 		r.trySmallTables(ctx, key+"rows")
 	}
+	r.completeReverses(ctx, key)
 	if r.trace.Comparison != nil {
 		r.trace.Comparison.Statements.UpdateUsage(r.workload)
 	}
@@ -255,6 +256,7 @@ func (r *rehearsalRun) runAndCompare(ctx context.Context, scratch *scratchDataba
 	if err != nil {
 		return r.recordRefusal(err)
 	}
+	runner.observer = r.newFileObserver()
 	runner.afterWaitingSteps = func() (err error) {
 		if before, err = r.finishWaitingSteps(ctx); err == nil {
 			finishComparison = r.beginComparison(ctx, scratch)
@@ -281,6 +283,9 @@ func (r *rehearsalRun) runAndCompare(ctx context.Context, scratch *scratchDataba
 	r.trace.stoppedAt, r.trace.usedTables = r.trace.Failure, slices.Collect(maps.Keys(runner.usedTables))
 	r.trace.scannedTables = runner.scannedTables
 	r.judgeResult(&r.trace, runner.listUsedRelations())
+	if r.trace.stoppedAt == nil && r.trace.allStepsPassed() {
+		r.prepareReverses(ctx, runner.observer)
+	}
 	return nil
 }
 

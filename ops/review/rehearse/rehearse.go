@@ -56,6 +56,8 @@ type Options struct {
 	OmitsScratchRows  bool        // the files are not merged, so they must not meet the rows of ScratchServerURL
 	CopiesSmallTables bool        // Rehearse also tries the files on real rows, so they must be merged
 	Room              RoomChecker // required with CopiesSmallTables
+
+	PreparesReverses bool // the steps are merged up migrations that may run next
 }
 
 // Rehearser runs rehearsals and remembers their results. It is safe for concurrent use.
@@ -79,6 +81,7 @@ type Rehearser struct {
 	cachedTraces []cachedTrace // oldest first
 
 	largeTableBytesByKey map[string]int64 // see rememberLargeTables
+	cachedReverses       []cachedReverses // oldest first
 }
 
 // cachedTrace is a stored result. Its key identifies database, files, schema and privileges.
@@ -127,6 +130,9 @@ func (r *Rehearser) Rehearse(ctx context.Context, o Options, live *apply.Conn, s
 	trace := r.runUntilClosed(ctx, run, func(ctx context.Context) error { return run.findOrRehearse(ctx, live) })
 	if o.CopiesSmallTables {
 		r.rememberLargeTables(o, steps, trace)
+	}
+	if o.PreparesReverses {
+		r.rememberReverses(buildLargeTablesKey(o, steps), trace.Reverses)
 	}
 	if o.AvoidsLiveServer && trace.RefusalReason != "" {
 		return Trace{SkipReason: trace.RefusalReason}
@@ -194,6 +200,7 @@ func hashSteps(steps []lint.ParsedStep) string {
 	h := sha256.New()
 	for _, s := range steps {
 		fmt.Fprintf(h, "%v %v %d %s %s\n", s.IsWaiting, s.Step.Down, s.Step.AppliedStatements, s.Step.File().Sum, s.Step.File().Path)
+		fmt.Fprintln(h, s.Step.Migration.IsReversible())
 		h.Write([]byte(s.Script.Mode)) // an annotation in the other section can change it
 	}
 	return hex.EncodeToString(h.Sum(nil))
@@ -206,6 +213,7 @@ func (r *Rehearser) cacheTrace(key string, t Trace) {
 	r.cachedTraces = append(others[max(0, len(others)-maxCachedTraces+1):], cachedTrace{key, t})
 	if i := len(r.cachedTraces) - maxCachedDumps - 1; i >= 0 {
 		r.cachedTraces[i].dump = nil
+		r.cachedTraces[i].reversedFiles = nil
 	}
 }
 

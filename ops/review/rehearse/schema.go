@@ -57,7 +57,7 @@ func dumpSchema(ctx context.Context, o Options, r *realDatabase, application str
 		Path: programs.DumpPath, URL: o.URL, ApplicationName: application, Stdout: out,
 		OmitSettings: !connect.AcceptsStartupSettings(r.Conn),
 		Args: []string{
-			"--schema-only", "--format=custom", "--compress=0", "--no-owner", "--no-privileges", "--no-comments", "--no-security-labels",
+			"--schema-only", "--format=custom", "--compress=0", "--no-owner", "--no-privileges", "--no-security-labels",
 			"--no-subscriptions", "--no-tablespaces", "--lock-wait-timeout=" + milliseconds(lockTimeout),
 		},
 	})
@@ -163,12 +163,12 @@ func (r *rehearsalRun) restoreSchema(ctx context.Context, scratch *scratchDataba
 	return connect.ExecScript(ctx, conn, "RESET ALL", r.settingsSQL())
 }
 
-// restoreEntries adds the entries that PostgreSQL refuses to r.missing.
+// restoreEntries adds the entries that PostgreSQL refuses to r.missing. Only reverses need the comments.
 func (r *rehearsalRun) restoreEntries(ctx context.Context, conn *pgx.Conn, entries []*archive.Entry) error {
 	buildSQL := func(e *archive.Entry) string { return e.AccessMethodSQL() + e.CreateSQL }
 
 	return archive.Load(ctx, conn, entries, buildSQL, func(e *archive.Entry, failure error) error {
-		if refusal, isRefused := errors.AsType[*pgconn.PgError](failure); isRefused {
+		if refusal, isRefused := errors.AsType[*pgconn.PgError](failure); isRefused && e.Kind != "COMMENT" {
 			r.missing.addEntry(e, refusal)
 		}
 		return nil

@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/snapshot"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/reverse"
 	"github.com/dbbot/dbbot/ops/review/compare"
 	"github.com/dbbot/dbbot/ops/review/lint"
 	"github.com/dbbot/dbbot/ops/review/lint/locking"
@@ -312,6 +313,9 @@ type Trace struct {
 	Changes []Change      // made to the schema by all files together; empty if a file was not applied
 
 	ChangedColumns map[string]bool // see snapshot.CompareColumns; nil if a file was not applied
+
+	Reverses      reverse.Set    // empty unless Options.PreparesReverses is set, and all files have passed
+	reversedFiles []reverse.File // for the proof on rows; may be nil
 
 	largeTableBytes int64 // of the tables that the files use, if they were too large for a fresh copy
 

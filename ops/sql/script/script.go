@@ -3,6 +3,7 @@
 package script
 
 import (
+	"slices"
 	"sort"
 	"strings"
 
@@ -121,6 +122,18 @@ func chooseRunMode(statements []Statement) RunMode {
 // IsOneTransaction reports whether PostgreSQL applies or undoes all statements together.
 func (s Script) IsOneTransaction() bool {
 	return s.Mode == InTransaction || s.Mode == AsWritten && s.AtomicGroupEnd(0) == len(s.Statements)
+}
+
+// IsOnePlainTransaction is IsOneTransaction for a file that allows queries before its statements, and commits them.
+func (s Script) IsOnePlainTransaction() bool {
+	isUnusual := func(statement Statement) bool {
+		control := statement.Node.GetTransactionStmt()
+		isCommit := control.GetKind() == pg_query.TransactionStmtKind_TRANS_STMT_COMMIT && !control.GetChain()
+		isPlainBegin := sqltree.BeginsTransaction(statement.Node) && len(control.GetOptions()) == 0
+		isOtherControl := control != nil && !isCommit && !isPlainBegin
+		return isOtherControl || statement.SetsTransactionMode() || statement.ForbidsTransaction
+	}
+	return s.ParseError == "" && s.IsOneTransaction() && !slices.ContainsFunc(s.Statements, isUnusual)
 }
 
 // AtomicGroupEnd returns the index after the last statement that PostgreSQL applies or undoes together with statement n. The

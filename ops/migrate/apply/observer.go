@@ -1,0 +1,62 @@
+package apply
+
+import (
+	"context"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops/migrate"
+)
+
+// Observer follows a file in the run's own session, to prepare its undo.
+type Observer interface {
+	// BeforeFile and AfterFile run outside a transaction. AfterFile follows only a file that has finished.
+	BeforeFile(ctx context.Context, conn *pgx.Conn, history migrate.HistoryTable)
+	AfterFile(ctx context.Context, conn *pgx.Conn)
+
+	// BeginSaving and FinishSaving surround the statements of a file that is one transaction, at each attempt. Their
+	// errors count like those of a statement. resetSQL gives the session the settings with which a file begins.
+	BeginSaving(ctx context.Context, tx *pgx.Conn, resetSQL string) error
+	FinishSaving(ctx context.Context, tx *pgx.Conn, resetSQL string) error
+}
+
+// runObservedStep is runStep between the observer's readings.
+func (r *run) runObservedStep(ctx context.Context, stepIndex int, p PreparedStep) error {
+	if p.Observer == nil {
+		return r.runStep(ctx, stepIndex, p)
+	}
+
+	if err := r.exec(ctx, resetSettingsSQL+r.durableSettingsSQL()); err != nil {
+		return r.ExplainReadError(err)
+	}
+	p.Observer.BeforeFile(ctx, r.conn, r.HistoryTable())
+	if err := r.runStep(ctx, stepIndex, p); err != nil {
+		return err
+	}
+
+	recordCtx, cancel := r.newRecordingContext(ctx)
+	defer cancel()
+	p.Observer.AfterFile(recordCtx, r.conn)
+	return nil
+}
+
+// runObservedStatements is runStatements for all statements of a transaction.
+func (r *run) runObservedStatements(ctx context.Context, p PreparedStep, first, end int) (failed int, _ error) {
+	if p.Observer == nil || !p.Script.IsOnePlainTransaction() {
+		return r.runStatements(ctx, p, first, end)
+	}
+
+	observe := func(statement int, save func(context.Context, *pgx.Conn, string) error) error {
+		return r.runWatched(ctx,
+			func() error { return save(ctx, r.conn, resetSettingsSQL+r.durableSettingsSQL()) },
+			func(activity string) { r.reportProgress(p, statement, "saving values: "+activity) })
+	}
+	if err := observe(first, p.Observer.BeginSaving); err != nil {
+		return first, err
+	}
+	failed, err := r.runStatements(ctx, p, first, end)
+	if err != nil {
+		return failed, err
+	}
+	return max(failed, first), observe(end, p.Observer.FinishSaving)
+}

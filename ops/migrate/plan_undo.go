@@ -1,0 +1,143 @@
+package migrate
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/dbbot/dbbot/ops"
+)
+
+// NewGeneratedFile returns a down file that dbbot has written. shownSQL is sql without its secrets.
+func NewGeneratedFile(migrationName, sql, shownSQL string) *File {
+	return &File{
+		Path:        "the reverse of " + migrationName,
+		SQL:         []byte(sql),
+		Sum:         hexSum([]byte(sql)),
+		IsGenerated: true,
+		shownSQL:    shownSQL,
+	}
+}
+
+// GetShownSQL returns the text that people may read, after script.Redact.
+func (f *File) GetShownSQL() string {
+	if f.IsGenerated {
+		return f.shownSQL
+	}
+	return string(f.SQL)
+}
+
+// irreversibleError is the cause of a refusal, if a migration has no usable down file.
+type irreversibleError struct{ name string }
+
+func (i irreversibleError) Error() string { return i.name + " has no down migration" }
+
+// FindIrreversibleName returns the migration whose missing down file has caused an error of a plan, or "".
+func FindIrreversibleName(err error) string {
+	cause, _ := errors.AsType[irreversibleError](err)
+	return cause.name
+}
+
+// WithReverses returns the status for undoing applied migrations with generated down files. The folder may lack these
+// migrations, or have another text. A down file of the folder wins, unless it is empty.
+func (s Status) WithReverses(reversed []Migration) Status {
+	s.reversed = reversed
+	for _, m := range reversed {
+		version := s.RecordedVersion(m)
+		isIt := func(name string) bool { return name == m.Name || s.RecordedVersion(Migration{Name: name}) == version }
+		s.MissingFromFolder = slices.DeleteFunc(slices.Clone(s.MissingFromFolder), isIt)
+
+		if _, isInFolder := s.findMigration(version); !isInFolder {
+			s.set.Migrations = append(slices.Clone(s.set.Migrations), m)
+		}
+	}
+	return s
+}
+
+// listAppliedNewestFirst returns the applied migrations in the order in which they can be undone.
+func (s Status) listAppliedNewestFirst() []Migration {
+	return ops.Map(s.Tool.Definition().appliedNewestFirst(s), func(m Migration) Migration {
+		hasVersion := func(other Migration) bool { return s.RecordedVersion(other) == s.RecordedVersion(m) }
+		if reversed, isReversed := ops.Find(s.reversed, hasVersion); isReversed && !m.IsReversible() {
+			return reversed
+		}
+		return m
+	})
+}
+
+// ListLastUpSteps returns the recorded steps that no other step of the same migration follows, the newest first.
+// It omits down steps.
+func (s Status) ListLastUpSteps() (steps []RecordedStep) {
+	isSeen := map[string]bool{}
+	for _, step := range slices.Backward(s.history.RecordedSteps) {
+		if !isSeen[step.Name] && !step.Down {
+			steps = append(steps, step)
+		}
+		isSeen[step.Name] = true
+	}
+	return steps
+}
+
+// PlanUndo returns the steps that undo what a request has applied. from is the version at which its run began.
+func (s Status) PlanUndo(request int64, from string) ([]Step, error) {
+	if err := s.checkCanRun(); err != nil {
+		return nil, err
+	}
+
+	applied := s.listAppliedNewestFirst()
+	var own, later []Migration
+	for _, step := range s.ListLastUpSteps() {
+		m, isApplied := ops.Find(applied, func(m Migration) bool { return s.isRecordOf(step, m) })
+		switch {
+		case !isApplied:
+		case step.Request == request:
+			own = append(own, m)
+		case len(own) == 0:
+			later = append(later, m)
+		}
+	}
+	if len(own) == 0 {
+		return nil, &ops.Error{
+			Message: fmt.Sprintf("The migrations of request #%d are no longer applied by it, so there is nothing to undo.", request),
+			Hint:    "See /db migrate history.",
+		}
+	}
+
+	others := ops.Filter(applied, func(m Migration) bool { return !slices.Contains(own, m) })
+	for _, m := range others { // the tool itself may have applied them
+		if s.RecordedVersion(m) == from {
+			break
+		}
+		if !slices.Contains(later, m) && !s.hasRunBefore(m, request) {
+			later = append(later, m)
+		}
+	}
+	if len(later) > 0 {
+		return nil, &ops.Error{
+			Message: fmt.Sprintf("Request #%d cannot be undone, because %s ran after it.", request, ops.JoinNames(Names(later), len(later))),
+			Hint:    "Undo " + ops.Plural(len(later), "that", "those") + " first, or merge a file that corrects the migration.",
+		}
+	}
+
+	steps, err := s.buildDownSteps(slices.Concat(own, others), len(own))
+	if err != nil {
+		return nil, err
+	}
+	steps[0].From = s.CurrentVersion // a file may have run after one with a higher version
+	return steps, nil
+}
+
+// isRecordOf also recognizes a migration that the folder lacks, whose name may be only its version.
+func (s Status) isRecordOf(step RecordedStep, m Migration) bool {
+	if m.Up != nil || step.Name == m.Name {
+		return step.Name == m.Name
+	}
+	return s.RecordedVersion(Migration{Name: step.Name}) == s.RecordedVersion(m)
+}
+
+// hasRunBefore reports whether dbbot's record shows that a migration is older than a request.
+func (s Status) hasRunBefore(m Migration, request int64) bool {
+	steps := s.ListLastUpSteps()
+	first := slices.IndexFunc(steps, func(step RecordedStep) bool { return step.Request == request })
+	return slices.ContainsFunc(steps[first:], func(step RecordedStep) bool { return s.isRecordOf(step, m) })
+}

@@ -1,0 +1,236 @@
+package reverse
+
+import (
+	"context"
+	_ "embed"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/toolhistory"
+)
+
+//go:embed objects.sql
+var objectsTemplateSQL string
+
+// The kinds of objects.sql that the code tells apart.
+const (
+	kindSchema     = "schema"
+	kindExtension  = "extension"
+	kindTable      = "table"
+	kindColumn     = "column"
+	kindSequence   = "sequence"
+	kindEnum       = "enum"
+	kindEnumValue  = "enum value"
+	kindType       = "type"
+	kindFunction   = "function"
+	kindView       = "view"
+	kindDefault    = "default"
+	kindNotNull    = "not null"
+	kindConstraint = "constraint"
+	kindIndex      = "index"
+	kindForeignKey = "foreign key"
+	kindTrigger    = "trigger"
+	kindPolicy     = "policy"
+	kindRule       = "rule"
+	kindIdentity   = "identity"
+	kindSetting    = "setting"
+	kindOwner      = "owner"
+	kindGrant      = "grant"
+	kindComment    = "comment"
+	kindOther      = "other"
+)
+
+// defaultPrivilegesKey is the parent of the current role's default privileges.
+const defaultPrivilegesKey = "DEFAULT PRIVILEGES"
+
+// object is a row of objects.sql: an object, or one of its properties.
+type object struct {
+	Key    string // such as "TABLE public.orders"
+	Parent string // the key of the object with which it is dropped
+	Sum    string // of the definition
+
+	Kind      string
+	ID        string // outlasts a rename; empty for most properties
+	OID       uint32 // for a column, that of its table
+	Number    int    // of a column
+	Name      string // quoted, without a schema or a table
+	RenameSQL string // lacks the new name
+
+	CreateSQL, DropSQL string
+	Facts              objectFacts
+}
+
+// objectFacts has what only some kinds have. All names are quoted.
+type objectFacts struct {
+	Schema string // empty if the object moves with its table
+	Table  string // the whole name of a table or sequence, or that of a column's table
+	Type   string // of a column, or the whole name of a type
+
+	// A changed object with the same Head needs no DROP, if it has ReplaceSQL or IsReplaceable.
+	Head          string
+	ReplaceSQL    string
+	IsReplaceable bool
+
+	HasRows  bool // a table that is neither partitioned nor foreign
+	IsOwned  bool // the table is not the provider's
+	FileNode uint32
+
+	ElementOID  uint32 // of a column's type, or of the elements of an array
+	IsArray     bool
+	IsGenerated bool // for a sequence: it belongs to an identity
+	IsRequired  bool
+	DefaultSQL  string
+
+	TableOID, ReferencedOID    uint32 // of a constraint, an index or a trigger
+	Numbers, ReferencedNumbers []int
+	IsPrimary, IsUnique        bool
+	OnDelete                   string // pg_constraint.confdeltype
+
+	FiresOnUpdate bool
+	EnableSQL     string // of a trigger that fires: "ENABLE" or "ENABLE ALWAYS"
+}
+
+// Reading has the objects of a database at one moment, by their keys.
+type Reading map[string]*object
+
+// textSettings make the text of a definition or a value independent of the role's and the file's settings.
+var textSettings = map[string]string{
+	"search_path":           "pg_catalog, pg_temp",
+	"TimeZone":              "UTC",
+	"DateStyle":             "ISO",
+	"IntervalStyle":         "postgres",
+	"extra_float_digits":    "3",
+	"bytea_output":          "hex",
+	"quote_all_identifiers": "off",
+	"row_security":          "off",
+	"jit":                   "off",
+}
+
+// Read reads all objects. It leaves the settings of the session as they are.
+func Read(ctx context.Context, conn *pgx.Conn, history toolhistory.TableName) (Reading, error) {
+	return readObjects(ctx, conn, history, "*")
+}
+
+// ReadSums is Read without the SQL of the objects, for a real database.
+func ReadSums(ctx context.Context, conn *pgx.Conn, history toolhistory.TableName) (Reading, error) {
+	return readObjects(ctx, conn, history, "key, parent, sum, kind")
+}
+
+func readObjects(ctx context.Context, conn *pgx.Conn, history toolhistory.TableName, columns string) (Reading, error) {
+	sql := strings.NewReplacer(
+		"{own schemas}", ops.QuoteLiteral(ownership.StateSchema)+", "+ownership.HistorySchemaNamesSQL,
+		"{records}", ownership.RecordsSQL(history),
+		"{provider roles}", ownership.ProviderRolesSQL,
+		"{schemas}", ownership.SchemasSQL,
+	).Replace(objectsTemplateSQL)
+
+	var objects []*object
+	var batch pgx.Batch
+	isInTransaction := conn.PgConn().TxStatus() != 'I'
+	if isInTransaction {
+		batch.Queue("SAVEPOINT dbbot_reading")
+	}
+	batch.Queue(connect.TransactionSettingsSQL(textSettings))
+	batch.Queue(sql + "SELECT " + columns + " FROM objects").
+		Query(connect.CollectInto(&objects, pgx.RowToAddrOfStructByNameLax[object]))
+	if isInTransaction {
+		batch.Queue("ROLLBACK TO dbbot_reading")
+	}
+	if err := conn.SendBatch(ctx, &batch).Close(); err != nil {
+		return nil, err
+	}
+
+	reading := make(Reading, len(objects))
+	for _, o := range objects {
+		reading[o.Key] = o
+	}
+	return reading, nil
+}
+
+// ShareObjectsOf saves memory, by using the objects of an earlier reading that have not changed.
+func (r Reading) ShareObjectsOf(earlier Reading) {
+	for key, o := range r {
+		if reflect.DeepEqual(o, earlier[key]) {
+			r[key] = earlier[key]
+		}
+	}
+}
+
+// list returns the matching objects in the order of their creation, as far as their OIDs tell it.
+func (r Reading) list(matches func(*object) bool) []*object {
+	var found []*object
+	for _, o := range r {
+		if matches(o) {
+			found = append(found, o)
+		}
+	}
+	slices.SortFunc(found, compareAge)
+	return found
+}
+
+func compareAge(a, b *object) int {
+	switch {
+	case a.OID != b.OID:
+		return int(a.OID) - int(b.OID)
+	case a.Number != b.Number:
+		return a.Number - b.Number
+	}
+	return strings.Compare(a.Key, b.Key)
+}
+
+func (r Reading) mapByID() map[string]*object {
+	byID := make(map[string]*object, len(r))
+	for _, o := range r {
+		byID[o.ID] = o
+	}
+	delete(byID, "")
+	return byID
+}
+
+// hasAncestor reports whether the parent of an object matches, or a parent of that.
+func (r Reading) hasAncestor(o *object, matches func(key string) bool) bool {
+	for ; o != nil && o.Parent != ""; o = r[o.Parent] {
+		if matches(o.Parent) {
+			return true
+		}
+	}
+	return false
+}
+
+func (r Reading) findSum(key string) string {
+	if o := r[key]; o != nil {
+		return o.Sum
+	}
+	return ""
+}
+
+// listDifferences returns the sorted keys of the objects that differ, or that only one reading has.
+func listDifferences(a, b Reading) []string {
+	keys := slices.AppendSeq(slices.Collect(maps.Keys(a)), maps.Keys(b))
+	keys = slices.DeleteFunc(keys, func(key string) bool { return a.findSum(key) == b.findSum(key) })
+	slices.Sort(keys)
+	return slices.Compact(keys)
+}
+
+// describeKey returns a key for a sentence, such as "table orders".
+func describeKey(key string) string {
+	words := strings.Fields(strings.ReplaceAll(key, "public.", ""))
+	for i, word := range words {
+		if !strings.ContainsAny(word, `"'`) { // other names are in lower case
+			words[i] = strings.ToLower(word)
+		}
+	}
+	return describeName(strings.Join(words, " "))
+}
+
+// describeName returns a quoted name for a sentence.
+func describeName(quoted string) string {
+	return ops.PrintableName(strings.TrimPrefix(strings.ReplaceAll(quoted, `"`, ""), "public."))
+}

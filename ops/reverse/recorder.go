@@ -1,0 +1,184 @@
+package reverse
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgerrcode"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/sql/sqltree"
+	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/toolhistory"
+)
+
+// After these attempts of a file, it runs without saving, so that the saving cannot be why it fails. The higher limit
+// is for a file that takes all locks of the saving anyway.
+const maxAttemptsWithAddedLocks, maxAttemptsWithEarlierLocks = 3, 8
+
+// Recorder follows one file through the real run, as an apply.Observer. No failure of its own stops the file.
+type Recorder struct {
+	saver
+	previous *Recorder // of the file before; may be nil
+	history  toolhistory.TableName
+
+	before, after Reading
+	attempts      int
+	isSaving      bool  // in the current attempt
+	failure       error // why the reverse is not kept
+	isKept        bool
+}
+
+// NewRecorders returns a recorder for each reverse of the set, and nil for the other steps.
+func NewRecorders(set Set, request int64, requestedAt time.Time) []*Recorder {
+	recorders := make([]*Recorder, len(set.Reverses))
+	for step, r := range set.Reverses {
+		if r == nil {
+			continue
+		}
+		table := tablerows.NewMigrationUndoTable(request, requestedAt, step)
+		recorders[step] = &Recorder{saver: saver{Reverse: r.clone(), table: table}}
+		if step > 0 {
+			recorders[step].previous = recorders[step-1]
+		}
+	}
+	return recorders
+}
+
+// Result returns the reverse of a finished file with its saved values, or why there is none.
+func (r *Recorder) Result() (*Reverse, error) {
+	if r.isKept {
+		return r.Reverse, nil
+	}
+	if r.failure == nil {
+		return nil, errors.New("the file has not finished")
+	}
+	return nil, r.failure
+}
+
+// History returns the tool's table, which readings omit.
+func (r *Recorder) History() toolhistory.TableName { return r.history }
+
+// BeforeFile checks that the database has the objects of the copy.
+func (r *Recorder) BeforeFile(ctx context.Context, conn *pgx.Conn, history toolhistory.TableName) {
+	r.history = history
+	if r.previous != nil && r.previous.after != nil {
+		r.before = r.previous.after
+		r.previous.after = nil
+	} else {
+		r.before, r.failure = ReadSums(ctx, conn, history)
+	}
+
+	if r.failure == nil {
+		r.failure = explainDifference(r.findDifference(r.before, r.Before, nil))
+	}
+}
+
+func explainDifference(key string) error {
+	if key == "" {
+		return nil
+	}
+	return newReason("The database differs from the rehearsal's copy in %s.", describeKey(key))
+}
+
+// BeginSaving runs before the file's statements. It returns an error only if the attempt must be repeated.
+func (r *Recorder) BeginSaving(ctx context.Context, tx *pgx.Conn, resetSQL string) error {
+	r.attempts++
+	maxAttempts := maxAttemptsWithEarlierLocks
+	if slices.ContainsFunc(r.Tables, func(t SavedTable) bool { return !t.BlocksReads }) {
+		maxAttempts = maxAttemptsWithAddedLocks
+	}
+	if r.failure == nil && len(r.Tables) > 0 && r.attempts > maxAttempts {
+		r.failure = newReason("Other sessions kept dbbot from saving the values of %s.", DescribeTables(r.Tables))
+	}
+
+	r.isSaving = false
+	if r.failure != nil {
+		return nil
+	}
+	err := r.runUnderSavepoint(ctx, tx, resetSQL, r.begin)
+	r.isSaving = err == nil && r.failure == nil
+	return err
+}
+
+// FinishSaving runs before the commit. It returns an error only if the commit must not follow.
+func (r *Recorder) FinishSaving(ctx context.Context, tx *pgx.Conn, resetSQL string) error {
+	if !r.isSaving || (!r.MayWrite && len(r.Tables) == 0) {
+		return nil
+	}
+
+	// Deferred triggers may write. Their errors are the file's own, and they need its settings.
+	if err := connect.ExecScript(ctx, tx, runDeferredSQL, resetSQL); err != nil {
+		return err
+	}
+	return r.runUnderSavepoint(ctx, tx, resetSQL, r.finish)
+}
+
+// runUnderSavepoint returns only conflicts of locks, and errors that have ended the session.
+func (r *Recorder) runUnderSavepoint(
+	ctx context.Context, tx *pgx.Conn, resetSQL string, work func(context.Context, *pgx.Conn) error,
+) error {
+	if err := connect.ExecScript(ctx, tx, "SAVEPOINT dbbot_undo"); err != nil {
+		return err
+	}
+
+	err := work(ctx, tx)
+	conflicts := []string{pgerrcode.LockNotAvailable, pgerrcode.DeadlockDetected, pgerrcode.QueryCanceled}
+	switch {
+	case err == nil:
+		return connect.ExecScript(ctx, tx, "RELEASE dbbot_undo", resetSQL)
+	case slices.Contains(conflicts, connect.SQLState(err)) || tx.IsClosed() || ctx.Err() != nil:
+		return err
+	}
+
+	r.failure = err
+	if _, hasReason := errors.AsType[*ops.Error](err); !hasReason {
+		r.failure = &ops.Error{Message: "PostgreSQL did not let dbbot save its values" + describeCode(err), Cause: err}
+	}
+	return connect.ExecScript(ctx, tx, "ROLLBACK TO dbbot_undo", "RELEASE dbbot_undo")
+}
+
+func describeCode(err error) string {
+	if code := connect.SQLState(err); code != "" {
+		return " (" + code + ")."
+	}
+	return "."
+}
+
+// AfterFile checks that the committed file has changed the same objects as in the copy, and in the same way.
+func (r *Recorder) AfterFile(ctx context.Context, conn *pgx.Conn) {
+	if r.failure == nil {
+		r.failure = r.checkResult(ctx, conn)
+	}
+	r.before = nil
+	r.isKept = r.failure == nil
+}
+
+func (r *Recorder) checkResult(ctx context.Context, conn *pgx.Conn) (err error) {
+	if r.after, err = ReadSums(ctx, conn, r.history); err != nil {
+		return err
+	}
+	if err := explainDifference(r.findDifference(r.after, r.After, nil)); err != nil {
+		return err
+	}
+
+	historySchemaKey := "SCHEMA " + sqltree.QuoteIdentifier(r.history.Schema) // the first file of a database creates it
+	for _, key := range listChangedKeys(r.before, r.after) {
+		if _, isExpected := r.After[key]; !isExpected && key != historySchemaKey {
+			return explainDifference(key)
+		}
+	}
+
+	if len(r.Tables) == 0 {
+		return nil
+	}
+	if err := r.summarize(ctx, conn); err != nil {
+		return err
+	}
+	surviving := ops.Filter(r.Tables, func(t SavedTable) bool { return !t.isDropped() })
+	return r.table.RemoveExcessReaders(ctx, conn, ops.Map(surviving, func(t SavedTable) string { return t.NameAfter }))
+}

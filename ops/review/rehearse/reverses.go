@@ -1,0 +1,306 @@
+package rehearse
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/reverse"
+	"github.com/dbbot/dbbot/ops/review/lint"
+)
+
+// The rehearsal on the schema also gives package reverse its readings, and then its copy. That is optional, so its
+// errors only go to the trace and the log.
+
+// reversesTimeout limits the generation of all reverses of a run.
+const reversesTimeout = 20 * time.Second
+
+// These are reasons of a reverse.Obstacle.
+const (
+	NotRehearsedReason = "dbbot writes a reverse only after a complete rehearsal."
+	actsOutsideReason  = "It may act outside the database, through a scheduled job, a secret or a web request."
+)
+
+// fileObserver collects what a reverse needs to know about each file. A nil observer does nothing.
+type fileObserver struct {
+	history  migrate.HistoryTable
+	first    int            // the first step that gets a reverse
+	files    []reverse.File // by step
+	current  *reverse.File  // nil before the first observed file
+	obstacle reverse.Set
+}
+
+// newFileObserver returns nil if no file needs a reverse.
+func (r *rehearsalRun) newFileObserver() *fileObserver {
+	first := slices.IndexFunc(r.steps, func(s lint.ParsedStep) bool { return !s.Step.Migration.IsReversible() })
+	if !r.options.PreparesReverses || first < 0 {
+		return nil
+	}
+
+	o := &fileObserver{history: r.real.history, first: first, files: make([]reverse.File, len(r.steps))}
+	if oldest := len(r.steps) - reverse.MaxFiles; first < oldest {
+		o.first = oldest
+		o.addObstacle(oldest-1, "dbbot prepares a reverse only for the last "+ops.FormatCount(reverse.MaxFiles, "file")+" of a run.")
+	}
+	return o
+}
+
+func (o *fileObserver) addObstacle(step int, reason string) {
+	o.obstacle = o.obstacle.WithObstacle(step, reason)
+}
+
+// readBeforeStep reads the copy in a clean session. The index after the last step reads the final state.
+func (o *fileObserver) readBeforeStep(ctx context.Context, conn *pgx.Conn, step int, usesStandIn bool) {
+	if o == nil || step < o.first {
+		return
+	}
+	if usesStandIn {
+		o.addObstacle(step, actsOutsideReason)
+	}
+
+	reading, err := reverse.Read(ctx, conn, o.history)
+	if err != nil {
+		o.addObstacle(min(step, len(o.files)-1), "dbbot could not read the objects of the rehearsal's copy.")
+	}
+	if o.current != nil {
+		reading.ShareObjectsOf(o.current.Before)
+		o.current.After = reading
+	}
+	if step < len(o.files) {
+		o.current = &o.files[step]
+		o.current.Before = reading
+	}
+}
+
+// queueLocks notes the locks of a transaction before its commit.
+func (o *fileObserver) queueLocks(batch *pgx.Batch) {
+	if o == nil || o.current == nil {
+		return
+	}
+
+	const locksSQL = `SELECT relation FROM pg_catalog.pg_locks
+		WHERE pid = pg_catalog.pg_backend_pid() AND locktype = 'relation' AND mode = $1`
+	collectLocks := func(mode string, all *[]uint32) {
+		batch.Queue(locksSQL, mode).Query(func(rows pgx.Rows) (err error) {
+			*all, err = pgx.AppendRows(*all, rows, pgx.RowTo[uint32])
+			return err
+		})
+	}
+	collectLocks("RowExclusiveLock", &o.current.WrittenTables)
+	collectLocks("AccessExclusiveLock", &o.current.ExclusiveTables)
+}
+
+// prepareReverses changes the copy back, file by file. All files must have passed.
+func (r *rehearsalRun) prepareReverses(ctx context.Context, o *fileObserver) {
+	if o == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, reversesTimeout)
+	defer cancel()
+
+	set := reverse.Set{Reverses: make([]*reverse.Reverse, len(r.steps)), Obstacle: o.obstacle.Obstacle}
+	last := len(r.steps) - 1
+	if r.httpRequests.Load() > 0 {
+		set = set.WithObstacle(last, actsOutsideReason)
+	}
+
+	for step := last; step >= o.first && (set.Obstacle == nil || step > set.Obstacle.Step); step-- {
+		file := &o.files[step]
+		file.Script = r.steps[step].Script
+		file.HasDownFile = r.steps[step].Step.Migration.IsReversible()
+
+		prepared, err := r.prepareReverse(ctx, *file, step == last)
+		switch {
+		case err != nil && file.HasDownFile:
+			set = set.WithObstacle(step-1, "A later file of the run has changes that dbbot cannot reverse.")
+		case err != nil:
+			set = set.WithObstacle(step, r.explainMissingReverse(err))
+		case !file.HasDownFile:
+			set.Reverses[step] = prepared
+		}
+	}
+	r.trace.Reverses = set
+	r.trace.reversedFiles = o.files
+}
+
+func (r *rehearsalRun) prepareReverse(ctx context.Context, file reverse.File, isLast bool) (*reverse.Reverse, error) {
+	if err := connect.ExecScript(ctx, r.conn, discardSQL+r.settingsSQL()); err != nil {
+		return nil, err
+	}
+	prepared, err := reverse.Prepare(ctx, r.conn, r.real.history, file, isLast)
+	if err != nil {
+		return nil, err
+	}
+	return prepared, r.checkWritesNoStandIn(prepared)
+}
+
+func (r *rehearsalRun) checkWritesNoStandIn(prepared *reverse.Reverse) error {
+	isStandIn := func(t reverse.SavedTable) bool { return slices.Contains(r.standInMembers, t.Name) }
+	if slices.ContainsFunc(prepared.Tables, isStandIn) {
+		return &ops.Error{Message: actsOutsideReason}
+	}
+	return nil
+}
+
+func (r *rehearsalRun) explainMissingReverse(err error) string {
+	r.rehearser.log.Info("rehearsal: no reverse", "database", r.options.Alias, "cause", describeWithoutValues(err))
+	return reverse.Explain(err)
+}
+
+// completeReverses checks the reverses against the rows that the real database has now.
+func (r *rehearsalRun) completeReverses(ctx context.Context, cacheKey string) {
+	t := &r.trace
+	switch {
+	case t.Reverses.Reverses == nil:
+		return
+	case t.Effects != nil && t.Effects.HTTPRequests > 0:
+		t.Reverses = t.Reverses.WithObstacle(len(r.steps)-1, actsOutsideReason)
+	}
+
+	r.checkSavedTables(ctx)
+	hasWrittenRows := t.Effects != nil && len(t.Effects.Tables) > 0
+	needsProof := func(p *reverse.Reverse) bool {
+		return p != nil && (len(p.Tables) > 0 || (p.MayWrite && hasWrittenRows))
+	}
+	if !slices.ContainsFunc(t.Reverses.Reverses, needsProof) || !(t.HasRows || r.options.CopiesSmallTables) {
+		return
+	}
+
+	proved, isCached := r.rehearser.findCachedReverses(cacheKey)
+	if !isCached {
+		proved = r.proveReversesOnRows(ctx, needsProof)
+	}
+	if proved.Obstacle == t.Reverses.Obstacle { // another attempt may succeed
+		r.rehearser.rememberReverses(cacheKey, proved)
+	}
+	t.Reverses = proved
+	r.checkSavedTables(ctx)
+}
+
+func (r *rehearsalRun) checkSavedTables(ctx context.Context) {
+	for step, prepared := range slices.Backward(r.trace.Reverses.Reverses) {
+		if prepared == nil {
+			continue
+		}
+		if err := prepared.CheckTables(ctx, r.real.Reader); err != nil {
+			r.trace.Reverses = r.trace.Reverses.WithObstacle(step, r.explainMissingReverse(err))
+			return
+		}
+	}
+}
+
+// proveReversesOnRows uses a scratch database of its own, so that the saving affects no other check.
+func (r *rehearsalRun) proveReversesOnRows(ctx context.Context, needsProof func(*reverse.Reverse) bool) reverse.Set {
+	ctx, cancel := context.WithTimeout(ctx, smallTablesTimeout)
+	defer cancel()
+
+	set := r.trace.Reverses
+	set.Reverses = slices.Clone(set.Reverses)
+	attempt := r.newAttempt(r.steps)
+	prove := func(ctx context.Context, _ *scratchDatabase) error {
+		_, err := attempt.completeCopy(ctx)
+		for step := 0; err == nil && slices.ContainsFunc(set.Reverses[step:], needsProof); step++ {
+			if step > 0 {
+				err = attempt.runOneStep(ctx, step-1)
+			}
+			if err != nil || !needsProof(set.Reverses[step]) {
+				continue
+			}
+
+			file := r.trace.reversedFiles[step]
+			file.Script = r.steps[step].Script // see compareWithoutRowChanges
+			proved, proofErr := attempt.proveReverse(ctx, file, set.Reverses[step])
+			set.Reverses[step] = proved
+			if proofErr != nil {
+				set = set.WithObstacle(step, r.explainMissingReverse(proofErr))
+			}
+		}
+		return err
+	}
+
+	err := r.selectTablesForProof(ctx, attempt)
+	if err == nil {
+		err = attempt.useScratchDatabase(ctx, prove)
+	}
+	if err != nil {
+		r.explainMissingReverse(err)
+		return set.WithObstacle(len(r.steps)-1, "dbbot could not try its reverse on a copy of the rows.")
+	}
+	return set
+}
+
+// selectTablesForProof leaves the attempt without small tables if it gets the rows of rehearsal_url.
+func (r *rehearsalRun) selectTablesForProof(ctx context.Context, attempt *rehearsalRun) (err error) {
+	if r.trace.reversedFiles == nil {
+		return &ops.Error{Message: "The readings of the rehearsal are no longer stored."}
+	}
+	if r.trace.HasRows && !r.trace.HasPassedOnLiveRows {
+		return nil
+	}
+
+	keys := slices.Clone(r.trace.usedTables)
+	for _, prepared := range r.trace.Reverses.Reverses {
+		if prepared != nil {
+			keys = append(keys, prepared.ListTableKeys()...)
+		}
+	}
+	attempt.smallTables, err = r.selectSmallTables(ctx, keys)
+	return err
+}
+
+func (r *rehearsalRun) proveReverse(
+	ctx context.Context, file reverse.File, prepared *reverse.Reverse,
+) (proved *reverse.Reverse, err error) {
+	if proved, err = reverse.ProveOnRows(ctx, r.conn, r.settingsSQL(), file, prepared); err != nil {
+		return nil, err
+	}
+	return proved, r.checkWritesNoStandIn(proved)
+}
+
+func (r *rehearsalRun) runOneStep(ctx context.Context, step int) error {
+	var trace Trace
+	runner, err := r.newFileRunner(ctx, &trace)
+	if err != nil {
+		return err
+	}
+
+	err = r.limitSize(ctx, func(ctx context.Context) error { return runner.runSteps(ctx, r.steps[step:step+1]) })
+	if !trace.allStepsPassed() {
+		return cmp.Or[error](err, &ops.Error{Message: "An earlier file failed on the copied rows."})
+	}
+	return err
+}
+
+// rememberReverses keeps the result of the check before a run for that run, and the proof for that check.
+func (r *Rehearser) rememberReverses(key string, set reverse.Set) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	others := slices.DeleteFunc(r.cachedReverses, func(c cachedReverses) bool { return c.key == key })
+	r.cachedReverses = append(others[max(0, len(others)-maxCachedTraces+1):], cachedReverses{key, set})
+}
+
+type cachedReverses struct {
+	key string
+	set reverse.Set
+}
+
+func (r *Rehearser) findCachedReverses(key string) (_ reverse.Set, isCached bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	cached, isCached := ops.Find(r.cachedReverses, func(c cachedReverses) bool { return c.key == key })
+	return cached.set, isCached
+}
+
+// FindReverses returns the reverses of the last rehearsal of these steps. The set is empty if there was none.
+func (r *Rehearser) FindReverses(o Options, steps []lint.ParsedStep) reverse.Set {
+	set, _ := r.findCachedReverses(buildLargeTablesKey(o, steps))
+	return set
+}

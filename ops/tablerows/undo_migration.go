@@ -1,0 +1,36 @@
+package tablerows
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops/postgres/connect"
+)
+
+// Package reverse fills the undo tables of migrations. They have the same columns, readers and lifetime as the others.
+
+// NewMigrationUndoTable returns the table of one step of a request. Each step adds a microsecond to the time in the
+// name, so that all versions of dbbot drop the table when it expires.
+func NewMigrationUndoTable(request int64, requestedAt time.Time, step int) UndoTable {
+	return UndoTable{Request: request, RequestedAt: requestedAt.Add(time.Duration(step+1) * time.Microsecond)}
+}
+
+// CreateForMigration creates the empty table for rows of these tables, which must still exist.
+func (u UndoTable) CreateForMigration(ctx context.Context, tx *pgx.Conn, tables []string) error {
+	if err := connect.ExecScript(ctx, tx, fmt.Sprintf(createUndoTableSQL, u)); err != nil {
+		return err
+	}
+	return u.setReaders(ctx, tx, tables)
+}
+
+// RemoveExcessReaders revokes the table from the roles that may no longer read these tables.
+func (u UndoTable) RemoveExcessReaders(ctx context.Context, conn *pgx.Conn, tables []string) error {
+	difference, err := u.compareReaders(ctx, conn, tables)
+	if err != nil {
+		return err
+	}
+	return u.revokeReading(ctx, conn, difference.Excess)
+}
