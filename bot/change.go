@@ -172,6 +172,9 @@ func (c *changeRequest) authoriseChange() (*policy.RequiredApprovals, error) {
 	if call, err = c.fixLocalTime(call); err != nil {
 		return nil, &outcomeError{outcomeMisunderstood, err}
 	}
+	if call, err = c.followRedirect(call); err != nil {
+		return nil, err
+	}
 	call.Risk = c.bot.people.policy.CommandRisk(call.Path, call.Risk, call.Targets[0])
 	c.commandPath, c.call = call.Path, call
 	var decision policy.Decision

@@ -20,3 +20,17 @@ func (c *changeRequest) showPlanningProgress() (stop func()) {
 	text := answer.Textf("%s checking what this would do to %s. The result follows.", WaitingText, database)
 	return c.showProgress(command.NewPartialAnswer(nil), text)
 }
+
+// followRedirect returns the change that does the work of a call, which is usually the same one.
+func (c *changeRequest) followRedirect(call command.BoundCall) (command.BoundCall, error) {
+	if call.Redirect == nil {
+		return call, nil
+	}
+
+	other, err := call.Redirect(c.ctx)
+	if err != nil || other.IsZero() {
+		return call, err
+	}
+	other.Reason = call.Call.Reason
+	return c.bot.Commands.Bind(other)
+}

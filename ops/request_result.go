@@ -9,6 +9,8 @@ type RequestResult struct {
 	IsRetried bool `json:"is_retried,omitempty"`
 	// CanUndoRows means that dbbot has kept what it needs to undo a change of rows.
 	CanUndoRows bool `json:"can_undo_rows,omitempty"`
+	// CanUndoMigration means that each finished file of the request has a down file or a stored reverse.
+	CanUndoMigration bool `json:"can_undo_migration,omitempty"`
 	// Rows is nil unless the request has changed rows, and has counted them.
 	Rows *RowBalance `json:"rows,omitempty"`
 }

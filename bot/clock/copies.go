@@ -74,7 +74,7 @@ func listRequestsWithExpiredCopies(
 	byDatabase = map[string][]approval.RequestID{}
 	for _, r := range requests {
 		ttl := restorepoint.TemporaryCopyTTL
-		if rows.MayHaveUndoTable(r) {
+		if mayHaveSavedRows(r) {
 			ttl = tablerows.UndoTTL
 		}
 		if mayHaveCopy(r) && now.Sub(r.EndedAt) > ttl {
@@ -84,10 +84,14 @@ func listRequestsWithExpiredCopies(
 	return byDatabase, err
 }
 
+func mayHaveSavedRows(r approval.Request) bool {
+	return rows.MayHaveUndoTable(r) || r.Command == command.MigrateUpInfo.Path
+}
+
 // mayHaveCopy reports whether a finished request may have left a copy or an undo table. A rewind of the live database leaves
 // its copy only if it did not succeed.
 func mayHaveCopy(r approval.Request) bool {
-	if rows.MayHaveUndoTable(r) || r.Command == command.RewindLookInfo.Path {
+	if mayHaveSavedRows(r) || r.Command == command.RewindLookInfo.Path {
 		return true
 	}
 	return r.Command == command.RewindLiveInfo.Path && r.State != approval.Succeeded

@@ -39,6 +39,8 @@ type BoundCall struct {
 	// InTimeZone returns the same change with a fixed time, in place of a day or a local time of the person. It is nil
 	// if the call has none. Without it, such a time is in UTC.
 	InTimeZone func(ops.Person) (BoundCall, error)
+	// Redirect returns the call of another change that does this one's work, or the zero value. It may be nil.
+	Redirect func(context.Context) (ops.CommandCall, error)
 }
 
 // BoundChange is a Change with its arguments. Plans are JSON, because another process may store, compare and run them.
@@ -73,7 +75,11 @@ func ChangeCommand[A, P any](c Change[A, P]) Command {
 		if err != nil {
 			return BoundCall{}, err
 		}
-		return BoundCall{CommandInfo: c.CommandInfo, Targets: []ops.Target{target}, Change: c.bind(args)}, nil
+		bound := BoundCall{CommandInfo: c.CommandInfo, Targets: []ops.Target{target}, Change: c.bind(args)}
+		if c.Redirect != nil {
+			bound.Redirect = func(ctx context.Context) (ops.CommandCall, error) { return c.Redirect(ctx, args) }
+		}
+		return bound, nil
 	}}
 }
 

@@ -75,6 +75,12 @@ var MigrateDeferInfo = declare(CommandInfo{
 	Args: []Arg{UpToVersionArg, RequiredDatabaseArg},
 })
 
+// These arguments of migrate down are for an Undo.
+var (
+	UndoneRequestArg = Arg{Name: "request", Kind: NamedArg, Hint: "undo the migrations of this request"}
+	UndoValuesArg    = Arg{Name: "set", Kind: NamedArg, Hint: "values for the rows that are newer than a dropped column"}
+)
+
 var MigrateDownInfo = declare(CommandInfo{
 	Path: "migrate down", Chapter: "Migrations", Risk: ops.RiskDestroy, Effect: RunsMigrations, Needs: NeedsMigrations,
 	Summary: "undo the last migration, the last n, or all after a version",
@@ -84,6 +90,8 @@ var MigrateDownInfo = declare(CommandInfo{
 		{Name: "n", Kind: NumberArg, Optional: true, Hint: "number of migrations. Default: 1"},
 		DownToVersionArg,
 		RequiredDatabaseArg,
+		UndoneRequestArg,
+		UndoValuesArg,
 	},
 })
 
@@ -199,10 +207,10 @@ var SeriesInfo = declare(CommandInfo{
 
 var UndoInfo = declare(CommandInfo{
 	Path: "undo", Chapter: "One statement", Risk: ops.RiskChange, HelpParent: BackupBeforeInfo.Path,
-	Summary: "revert what a request changed in rows",
+	Summary: "revert the rows or the migrations of a request",
 	Example: "undo 12 orders",
 	Args: []Arg{
-		{Name: "request", Kind: NumberArg, Hint: "its rows are restored"},
+		{Name: "request", Kind: NumberArg, Hint: "what it has changed is reverted"},
 		{Name: "database", Kind: DatabaseArg, Hint: "where it ran"},
 		{Name: IncludeChangedFlag, Kind: FlagArg, Hint: "also overwrite values that somebody has changed since"},
 	},

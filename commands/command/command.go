@@ -196,6 +196,9 @@ type Change[A, P any] struct {
 	CommandInfo
 	// Parse converts the values to arguments, without I/O.
 	Parse func(Values) (A, ops.Target, error)
+	// Redirect returns the call of another change that does the work for these arguments, with its own risk and
+	// approvals. It returns the zero value if there is none. It may be nil.
+	Redirect func(ctx context.Context, args A) (ops.CommandCall, error)
 	// Plan only reads. It returns an *ops.Error if there is nothing to do or the change cannot succeed.
 	Plan func(ctx context.Context, args A) (PlannedChange[P], error)
 	// LimitToPlan returns the arguments for the check before the run, so that work which has appeared since the request

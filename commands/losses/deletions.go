@@ -41,7 +41,7 @@ func ReadDeletions(
 func mayReturnRows(r approval.Request) bool {
 	switch r.Command {
 	case command.RestoreOverInfo.Path, command.RestoreUndoInfo.Path, command.RewindLiveInfo.Path,
-		command.RestoreRowsInfo.Path, command.UndoInfo.Path:
+		command.RestoreRowsInfo.Path, command.UndoInfo.Path, command.MigrateDownInfo.Path:
 		return true
 	}
 	return false

@@ -130,7 +130,7 @@ func (b backupRequirement) checkFulfilled() error {
 
 // section describes the newest backup. irreversible are the migrations that only a backup can undo. The result is nil if there is
 // neither a backup store nor such a migration.
-func (b backupRequirement) section(irreversible []string) *answer.Section {
+func (b backupRequirement) section(irreversible []string, onlyBackup string) *answer.Section {
 	s := &answer.Section{ID: "backup", Title: "Backup"}
 	switch {
 	case b.storeError != nil:
@@ -155,14 +155,14 @@ func (b backupRequirement) section(irreversible []string) *answer.Section {
 		}
 		return s
 	}
-	onlyBackupUndoes := "Only a backup can undo " + answer.JoinNames(irreversible) + ": "
+	onlyBackupUndoes := onlyBackup + " " + answer.JoinNames(irreversible) + ": "
 	switch {
 	case b.rule.Backup == policy.BeforeMigration:
 		s.Lines = append(s.Lines, answer.PlainText(onlyBackupUndoes+"the one that dbbot takes first."))
 	case len(b.lackedTables) > 0:
 		s.Severity = ops.Critical
-		s.Lines = append(s.Lines, answer.Textf("Only a backup can undo %s. %s",
-			answer.JoinNames(irreversible), b.describeLackedRows()))
+		s.Lines = append(s.Lines, answer.Textf("%s %s. %s",
+			onlyBackup, answer.JoinNames(irreversible), b.describeLackedRows()))
 	case b.newestVerified != nil:
 		restore := answer.LiteralSpan("/db restore " + command.QuoteArg(string(b.newestVerified.ID)) + " over " + command.QuoteArg(b.database))
 		s.Lines = append(s.Lines, answer.Textf("%s%v. All changes since the backup are lost.", onlyBackupUndoes, restore))
@@ -176,10 +176,13 @@ func (b backupRequirement) section(irreversible []string) *answer.Section {
 func (m migrationPreview) requirementSections() []*answer.Section {
 	irreversible := m.stepsThatOnlyBackupUndoes()
 	restorePoint := restorePointSection(m.backup.restorePoint, irreversible)
+	if m.hasProvedReverse() {
+		restorePoint = restorePointSection(m.backup.restorePoint, nil)
+	}
 	if restorePoint != nil {
 		irreversible = nil // the restore point undoes them
 	}
-	sections := []*answer.Section{restorePoint, m.backup.section(irreversible)}
+	sections := []*answer.Section{restorePoint, m.backup.section(irreversible, m.nameBackupAsWayBack())}
 	if usual := m.backup.rule.Approve; m.Harms.NeedsMoreApprovals() && usual.ForSeverity(true) != usual {
 		sections = append(sections, &answer.Section{
 			ID: "more_approvals", Title: "More approvals", Severity: ops.Critical,

@@ -1,20 +1,49 @@
 package migrations
 
 import (
+	"strconv"
+	"strings"
+
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
 )
 
-// DownCommand undoes the last migrations. dbbot refuses if one of them has no down migration.
+// DownCommand undoes the last migrations. dbbot refuses if one of them has neither a down file nor a stored reverse.
 func DownCommand(t Tools) command.Command {
-	return migrationChange{tools: t, chooseSteps: planDownSteps}.newCommand(command.MigrateDownInfo, func(v command.Values) (wantedSteps, ops.Target, error) {
-		return parseMigrationCountOrVersion(v, "down", 1, "3")
-	})
+	return migrationChange{tools: t, chooseSteps: planDownSteps}.newCommand(command.MigrateDownInfo, parseDown)
+}
+
+func parseDown(v command.Values) (wantedSteps, ops.Target, error) {
+	wanted, target, err := parseMigrationCountOrVersion(v, "down", 1, "3")
+	wanted.usesReverses = true
+	wanted.assignments = v.Word(command.UndoValuesArg.Name)
+	wanted.typedArgs = v.Args
+
+	request := v.Word(command.UndoneRequestArg.Name)
+	if err != nil || request == "" {
+		return wanted, target, err
+	}
+
+	id, err := strconv.ParseInt(strings.TrimPrefix(request, "#"), 10, 64)
+	_, hasCount := v.Number("n")
+	if err != nil || id < 1 || hasCount || wanted.toVersion != "" {
+		return wanted, target, &ops.Error{
+			Message: "request= needs the number of a request, and no other number or version.",
+			Hint:    "For example: /db undo 12.",
+			Cause:   err,
+		}
+	}
+	wanted.undoneRequest = approval.RequestID(id)
+	return wanted, target, nil
 }
 
 func planDownSteps(status migrate.Status, wanted wantedSteps) ([]migrate.Step, error) {
+	if wanted.undoneRequest != 0 {
+		return status.PlanUndo(int64(wanted.undoneRequest), wanted.undoneFrom)
+	}
 	if wanted.toVersion == "" {
 		return status.PlanDown(wanted.count)
 	}

@@ -96,7 +96,12 @@ func (t Tools) previewAndRehearseMigration(
 	if err != nil {
 		return a, err
 	}
-	steps, err := chooseSteps(a.Status, wanted)
+	var steps []migrate.Step
+	if wanted.usesReverses {
+		steps, err = t.chooseUndoSteps(ctx, session, &a, wanted, chooseSteps)
+	} else {
+		steps, err = chooseSteps(a.Status, wanted)
+	}
 	if err != nil {
 		return a, a.adviseOnRepeatedFile(err)
 	}
@@ -139,6 +144,8 @@ func (t Tools) previewAndRehearseMigration(
 		a.commitEnds = t.listLastMigrationsOfWaitingCommits(ctx, a.Target)
 	}
 	a.mayOverwrite = a.MayOverwriteValues()
+	a.forecastsUndo = request.Origin == review.Merged && !steps[0].Down && !wanted.skipsRehearsal && t.TaskRecords != nil
+	a.adaptReviewToUndo()
 	if a.needsBackup() {
 		t.requireRecoveryPointForLoss(ctx, wanted.target, &a.backup)
 	}

@@ -28,8 +28,14 @@ func (m migrationPreview) shortPlanView(r reader) *answer.View {
 	short.AddSections(m.harmParagraphs(r.Asker)...)
 	short.AddSections(m.blockedTablesParagraph(), m.batchAdviceParagraph())
 	short.AddWithSeverity(ops.Filter(circumstances, isProblem)...)
+	for _, section := range []*answer.Section{m.rollbackFirstSection(), m.returningValuesSection()} {
+		if section != nil {
+			short.AddSections(requests.AsParagraph(*section))
+		}
+	}
 	short.AddWithSeverity(m.recoveryParagraph())
 	short.AddSections(m.adviceParagraph())
+	short.AddParagraph(ops.NoSeverity, answer.NonEmptyLines(m.describeUndo())...)
 	m.addChangesAndSQL(short, r)
 
 	short.AddParagraph(ops.NoSeverity, m.describeUnusualSteps()...)
@@ -104,11 +110,18 @@ func (m migrationPreview) describeOpenQuestions() (lines []answer.Text) {
 }
 
 // describeEarlierLosses warns that a down migration restores only the schema.
-func (m migrationPreview) describeEarlierLosses() []answer.Text {
-	return ops.Map(ops.Filter(m.steps, undoesDeletion), func(s apply.PreparedStep) answer.Text {
+func (m migrationPreview) describeEarlierLosses() (lines []answer.Text) {
+	for _, s := range m.steps {
 		name := answer.LiteralName(s.Step.Migration.Name)
-		return answer.Textf("The data that %v deleted stays lost. Only a backup has it.", name)
-	})
+		if undoesDeletion(s) {
+			lines = append(lines, answer.Textf("The data that %v deleted stays lost. Only a backup has it.", name))
+		}
+		if columns := listOverwrittenColumns(s); len(columns) > 0 {
+			const text = "dbbot has not saved the values of %s that %v replaced. Only its down file or a backup returns them."
+			lines = append(lines, answer.Textf(text, answer.JoinNames(columns), name))
+		}
+	}
+	return lines
 }
 
 // describeUnusualSteps says what the SQL does not show: where the run begins, and what the files allow themselves.
@@ -144,6 +157,7 @@ func (m migrationPreview) recoveryParagraph() *answer.Section {
 	}
 
 	b := m.backup
+	onlyBackup := m.nameBackupAsWayBack() + " this"
 	switch {
 	case plannedPointOf(b.restorePoint) != nil:
 		return paragraph(ops.NoSeverity, m.describeOverwrites()+"dbbot first creates a restore point at "+
@@ -153,24 +167,24 @@ func (m migrationPreview) recoveryParagraph() *answer.Section {
 	case !m.Harms.NeedsBackup():
 		return m.overwriteParagraph()
 	case b.storeError != nil:
-		return paragraph(ops.Unknown, "Only a backup can undo this, and dbbot could not read the backup store.")
+		return paragraph(ops.Unknown, onlyBackup+", and dbbot could not read the backup store.")
 	case !b.hasStore:
-		return paragraph(ops.Warning, "Only a backup can undo this, and dbbot takes none of this database.")
+		return paragraph(ops.Warning, onlyBackup+", and dbbot takes none of this database.")
 	case b.newestVerified == nil:
-		return paragraph(ops.Critical, "Only a backup can undo this, and there is no verified backup.")
+		return paragraph(ops.Critical, onlyBackup+", and there is no verified backup.")
 	case len(b.lackedTables) > 0:
-		return paragraph(ops.Critical, "Only a backup can undo this. "+b.describeLackedRows())
+		return paragraph(ops.Critical, onlyBackup+". "+b.describeLackedRows())
 	}
 
 	age := answer.FormatElapsed(b.now, b.newestVerified.Started)
 	if !b.newestVerified.IsVerified() {
-		return paragraph(ops.Warning, "Only a backup can undo this. The latest is "+age+" old, and dbbot could only compare its checksum.")
+		return paragraph(ops.Warning, onlyBackup+". The latest is "+age+" old, and dbbot could only compare its checksum.")
 	}
 	if b.newestVerified.IsOnlyRead() {
 		latest := "The latest is " + age + " old, and was " + backups.OnlyReadText + "."
-		return paragraph(ops.NoSeverity, "Only a backup can undo this. "+latest+m.describeRecoveryGap())
+		return paragraph(ops.NoSeverity, onlyBackup+". "+latest+m.describeRecoveryGap())
 	}
-	return paragraph(ops.NoSeverity, "Only a backup can undo this. The latest verified one is "+age+" old."+
+	return paragraph(ops.NoSeverity, onlyBackup+". The latest verified one is "+age+" old."+
 		m.describeRecoveryGap())
 }
 
@@ -194,7 +208,7 @@ func (b backupRequirement) announceBackup() string {
 
 // describeRecoveryGap returns a sentence to append if the plan destroys data. The application can write until it runs.
 func (m migrationPreview) describeRecoveryGap() string {
-	if !m.needsBackup() {
+	if !m.needsBackup() || m.hasProvedReverse() {
 		return ""
 	}
 	return " Affected values written after it are lost."

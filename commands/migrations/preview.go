@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
@@ -30,6 +31,13 @@ type wantedSteps struct {
 	isTrusted      bool // GitHub has confirmed that the revision comes from somebody who can push
 
 	baseBranch string // into which the revision will be merged; may be empty
+
+	// These are for migrate down.
+	usesReverses  bool
+	undoneRequest approval.RequestID // replaces count and toVersion; may be 0
+	undoneFrom    string             // the version at which that request began
+	assignments   string             // see parseAssignments
+	typedArgs     ops.Args
 }
 
 // stepChooser chooses the migrations of a command.
@@ -48,6 +56,10 @@ type MigrationPlan struct {
 	Backup        string               `json:"backup"` // policy.BeforeMigration: the backup that the policy requires before the run
 	Steps         []plannedStep        `json:"steps"`
 	RestorePoint  *plannedRestorePoint `json:"point,omitempty"` // the provider creates it before the run; nil if none is required
+
+	// These are the reverse.Choices of the generated steps.
+	Values           map[string]string `json:"values,omitempty"`
+	AppliesDeletions bool              `json:"applies_deletions,omitempty"`
 }
 
 type plannedStep struct {
@@ -68,6 +80,8 @@ type plannedStep struct {
 
 	// WasDeferred keeps an approval from before the deferral from counting after it.
 	WasDeferred bool `json:"deferred,omitempty"`
+
+	ReverseOf approval.RequestID `json:"reverse_of,omitempty"` // the request that has stored this generated file
 }
 
 type migrationPreview struct {
@@ -82,6 +96,9 @@ type migrationPreview struct {
 	commitEnds     []string        // the last migrations of the commits that wait
 	otherDatabases []otherDatabase
 	appliedCopies  []migrate.AppliedCopy
+
+	forecastsUndo bool // the steps apply merged files
+	undo          undoPreview
 }
 
 // prepareStepsIfUnchanged finds the files of the plan in a folder that was read again. It fails if a file is missing or has changed.

@@ -53,7 +53,9 @@ func (m migrationPreview) checkCanSucceed() error {
 	}
 	file := ops.Printable(m.steps[f.Step].Step.File().Path, answer.MaxNameRunes) + lineNumberSuffix(f.Line)
 	hint := "Fix the file, then request it again. For the full plan: /db migrate plan " + command.QuoteArg(m.Target.Database) + "."
-	if advice := m.renameSection(); advice != nil {
+	if isGenerated(m.steps[f.Step]) {
+		hint = "Correct the rows that were written since with /db run, and request it again. Or merge a correcting file."
+	} else if advice := m.renameSection(); advice != nil {
 		hint = advice.Summary.String()
 	}
 	hint = answer.JoinNonEmpty(" ", hint, m.suggestResolve())
@@ -120,7 +122,7 @@ func (m migrationPreview) rehearsalFailureSection() *answer.Section {
 	name := answer.StrongSpan(answer.ShortName(step.Step.Migration.Name))
 	section.Summary = answer.Text{name, {Text: lineNumberSuffix(f.Line) + ": " + formatServerError(f.Message, f.Code)}}
 	if f.Statement >= 0 && f.Statement < len(step.Script.Statements) {
-		text := step.Script.Statements[f.Statement].DisplayText()
+		text := showSQL(step.Step.File(), step.Script.Statements[f.Statement].DisplayText())
 		sql := ops.Printable(strings.Join(strings.Fields(text[ops.FirstSQLTokenOffset(text):]), " "), maxSQLRunes)
 		section.Lines = append(section.Lines, answer.Text{answer.LiteralSpan(sql)})
 	}

@@ -44,6 +44,8 @@ func describeMigrationDifference(approvedPlan, newPlan MigrationPlan) string {
 		switch {
 		case i >= len(newPlan.Steps) || newPlan.Steps[i].Name != s.Name:
 			return "The pending migrations have changed since the approval."
+		case newPlan.Steps[i].Sum != s.Sum && s.ReverseOf != 0:
+			return "The application has written rows since the approval, for which the reverse needs other statements."
 		case newPlan.Steps[i].Sum != s.Sum || newPlan.Steps[i].WholeSum != s.WholeSum:
 			return ops.Printable(s.File, answer.MaxNameRunes) + " has changed since the approval."
 		case newPlan.Steps[i].Resume != s.Resume || newPlan.Steps[i].AppliedStatements != s.AppliedStatements:
@@ -113,6 +115,9 @@ func (m migrationPreview) buildPlan() MigrationPlan {
 		Alias: m.Target.Database, SystemID: m.server.System, Database: m.server.Database, HistorySchema: m.server.Schema, Tool: m.Set.Tool,
 		From: m.steps[0].Step.From, To: m.steps[len(m.steps)-1].Step.To,
 		Backup: m.backup.plannedBackup(), RestorePoint: plannedPointOf(m.backup.restorePoint),
+
+		Values:           m.undo.choices.Values,
+		AppliesDeletions: m.undo.choices.AppliesDeletions,
 	}
 	p.Steps = ops.Map(m.steps, func(s apply.PreparedStep) plannedStep {
 		file := s.Step.File()
@@ -121,6 +126,7 @@ func (m migrationPreview) buildPlan() MigrationPlan {
 			File: file.Path, Sum: file.Sum, WholeSum: file.WholeSum, Bytes: len(file.SQL), Mode: s.Script.Mode,
 			Resume: s.Step.Resume, AppliedStatements: s.Step.AppliedStatements, IndexesToRemove: m.halfBuiltIndexes(s),
 			WasDeferred: m.wasDeferred(s),
+			ReverseOf:   m.undo.findReverseOf(s.Step),
 		}
 	})
 	return p
@@ -134,7 +140,11 @@ func (m migrationChange) createRecoveryPointAndMigrate(
 	if files.Err != nil {
 		return answer.View{}, files.Err
 	}
-	steps, err := plan.prepareStepsIfUnchanged(files.Set)
+	set, stored, err := m.tools.addStoredReverses(ctx, plan, files.Set)
+	if err != nil {
+		return answer.View{}, err
+	}
+	steps, err := plan.prepareStepsIfUnchanged(set)
 	if err != nil {
 		return answer.View{}, err
 	}
@@ -149,9 +159,16 @@ func (m migrationChange) createRecoveryPointAndMigrate(
 		return answer.View{}, err
 	}
 	identity := approval.DatabaseIdentity{System: plan.SystemID, Database: plan.Database}
+	recording := m.tools.beginUndoRecording(request, steps)
 	report, err := m.tools.Migrator.RunSteps(ctx, plan.Alias, request, identity, steps, ops.Progress(progress))
 	if err != nil && len(report.FinishedSteps) == 0 && report.Failure == nil { // no step has begun
 		return answer.View{Notes: recoveryPoint.backupNotes()}, err
+	}
+
+	if failure := report.Failure; failure != nil && len(report.FinishedSteps) < len(steps) {
+		file := steps[len(report.FinishedSteps)].Step.File()
+		failure.Text = showSQL(file, failure.Text)
+		failure.OffendingRowsSQL = showSQL(file, failure.OffendingRowsSQL)
 	}
 
 	view := migrationOutcomeView(files.Set, plan, report, err)
@@ -160,6 +177,11 @@ func (m migrationChange) createRecoveryPointAndMigrate(
 	view.Short = shortOutcomeView(chooseOutcomeTitle(request, steps, err != nil), files.Set, plan, report, err)
 	AddServerWarnings(&view, report.Warnings)
 	AddDeadlocks(&view, report.Deadlocks)
+	if !plan.Steps[0].Down {
+		m.tools.offerUndo(ctx, &view, recording, report)
+	} else if err == nil {
+		m.tools.addUndoCheck(ctx, &view, plan.Alias, stored, steps)
+	}
 	if err != nil {
 		view.AddSections(m.tools.migrationRepairSection(ctx, plan.Alias))
 	} else if !plan.Steps[0].Down {

@@ -23,6 +23,10 @@ func formatTitles(steps []apply.PreparedStep, result review.Result) (title, past
 	if steps[0].Step.Down {
 		verb, pastVerb = "Undo ", "Undid "
 	}
+	if slices.ContainsFunc(steps, isGenerated) { // their statements do not show what people want
+		names := formatNameRange(ops.Map(steps, func(s apply.PreparedStep) string { return s.Step.Migration.Name }))
+		return verb + names, pastVerb + names
+	}
 	count, suffix := ops.FormatCount(len(steps), "migration"), ""
 	if slices.ContainsFunc(steps, undoesDeletion) {
 		suffix = ", without restoring data"

@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/release"
+	"github.com/dbbot/dbbot/ops/reverse"
 	"github.com/dbbot/dbbot/ops/review/lint"
 	"github.com/dbbot/dbbot/ops/review/rehearse"
 	"github.com/dbbot/dbbot/ops/task"
@@ -70,6 +71,8 @@ type Rehearser interface {
 	NeedsBackup(ctx context.Context, database string, steps []lint.ParsedStep) (bool, error)
 	// RehearseOnRows uses a copy of the rows. It returns when the rehearsal has ended, which can take minutes.
 	RehearseOnRows(ctx context.Context, database string, current migrate.Status, steps []lint.ParsedStep) rehearse.Trace
+	// FindReverses returns the reverses from the last rehearsal of these steps. The set is empty if there was none.
+	FindReverses(database string, steps []lint.ParsedStep) reverse.Set
 	// FindAndDropOrphaned finds scratch databases whose process has ended. It also drops those that no session uses.
 	FindAndDropOrphaned(ctx context.Context, database string) ([]rehearse.OrphanedDatabase, error)
 }

@@ -58,7 +58,7 @@ func (m migrationPreview) planView() answer.View {
 	m.addChangesToDetails(&view)
 	view.AddSections(m.changedFilesSection(), m.appliedCopiesSection(), m.repeatedUndoneSection())
 	view.AddSections(m.rehearsalFailureSection(), m.dataLossSection(), m.branchConflictSection(), m.riskSection())
-	view.AddSections(m.renameSection(), m.liveCodeSection())
+	view.AddSections(m.renameSection(), m.liveCodeSection(), m.rollbackFirstSection(), m.returningValuesSection())
 	view.AddSections(
 		m.effectSection(access.LostPrivileges, answer.Section{ID: "lost_privileges", Title: "Lost privileges"}),
 		m.effectSection(access.ChangedPolicy, answer.Section{ID: "changed_policies", Title: "Changed policy"}),
@@ -79,6 +79,7 @@ func (m migrationPreview) planView() answer.View {
 		view.Parts = append(view.Parts, answer.Part{Section: &section}, answer.Part{Code: &code})
 		view.Parts = append(view.Parts, batchedMigrationParts(m.StepFindings(i))...)
 	}
+	view.Parts = append(view.Parts, m.reverseParts()...)
 	view.AddSections(m.executionNotesSection())
 	return view
 }
@@ -265,7 +266,7 @@ func (m migrationPreview) isBlockingDescribed(f lint.Finding) bool {
 // redactedFileSQL is the SQL of a file without passwords. It shows at most bytesLeft bytes and subtracts them.
 func redactedFileSQL(file *migrate.File, bytesLeft *int) answer.Code {
 	code := answer.Code{Title: fmt.Sprintf("%s, sum %s", ops.Printable(file.Path, answer.MaxNameRunes), file.Sum[:min(len(file.Sum), shortSumLength)])}
-	sql := strings.TrimLeft(string(file.SQL), "\n") // a down section keeps its line numbers
+	sql := strings.TrimLeft(file.GetShownSQL(), "\n") // a down section keeps its line numbers
 	if len(sql) > *bytesLeft {
 		sql = strings.ToValidUTF8(sql[:*bytesLeft], "")
 		code.Title += fmt.Sprintf(": the first %s of %s", ops.Bytes(len(sql)), ops.Bytes(len(file.SQL)))

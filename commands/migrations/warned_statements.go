@@ -21,7 +21,7 @@ func (m migrationPreview) addWarnedStatements(short *answer.View) {
 			isAboutStatement := func(h harm.Harm) bool { return h.Finding.Step == step && h.Finding.Statement == i }
 			if slices.ContainsFunc(warnings, isAboutStatement) {
 				title := fmt.Sprintf("%s, line %d", answer.ShortName(s.Step.Migration.Name), statement.Line)
-				short.AddCode(title, formatWarnedStatement(statement.Text))
+				short.AddCode(title, formatWarnedStatement(showSQL(s.Step.File(), statement.Text)))
 			}
 		}
 	}

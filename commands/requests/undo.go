@@ -3,6 +3,7 @@ package requests
 import (
 	"context"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -79,4 +80,17 @@ func isUndone(undo ops.CommandCall, list []approval.Request) bool {
 		isFinishedUndo := r.Command == undo.Path && r.State == approval.Succeeded
 		return isFinishedUndo && ops.ParseCommandCall(r.EncodedCall).Args["request"] == undo.Args["request"]
 	})
+}
+
+// UndoMigrationButton requests migrate down for the files that a request has applied.
+func UndoMigrationButton(r approval.Request) answer.Button {
+	call := command.MigrateDownInfo.DatabaseCall(r.Target.Database)
+	call.Args[command.UndoneRequestArg.Name] = strconv.FormatInt(int64(r.ID), 10)
+
+	return answer.Button{
+		Name:    "Undo",
+		ID:      "Undo migration",
+		Call:    call,
+		Confirm: command.NewRequestConfirm("Undo "+r.ID.String()+"?", "The database returns to the schema before its migrations."),
+	}
 }

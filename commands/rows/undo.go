@@ -2,6 +2,7 @@ package rows
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -19,7 +20,26 @@ func UndoRowChangeCommand(t Tools) command.Command {
 		target, undoTable := v.Databases()[0], tablerows.UndoTable{Request: int64(request)}
 		return rowChangePlan{Alias: target.Database, UndoTable: undoTable, IncludeChanged: v.Word(command.IncludeChangedFlag) != ""}, target, nil
 	}, t.planUndo)
+	change.Redirect = t.redirectToMigrateDown
 	return command.ChangeCommand(change)
+}
+
+// redirectToMigrateDown is for a request that has applied migrations. The plan explains an unknown request.
+func (t Tools) redirectToMigrateDown(ctx context.Context, plan rowChangePlan) (call ops.CommandCall, _ error) {
+	if t.Requests == nil {
+		return call, nil
+	}
+
+	request, err := t.Requests.FindRequest(ctx, approval.RequestID(plan.UndoTable.Request))
+	switch {
+	case errors.Is(err, approval.ErrNotFound):
+		return call, nil
+	case err != nil:
+		return call, err
+	case request.Command != command.MigrateUpInfo.Path || request.Target.Database != plan.Alias:
+		return call, nil
+	}
+	return requests.UndoMigrationButton(request).Call, nil
 }
 
 func (t Tools) planUndo(ctx context.Context, plan rowChangePlan) (planned command.PlannedChange[rowChangePlan], err error) {

@@ -1,0 +1,182 @@
+package migrations
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/reverse"
+	"github.com/dbbot/dbbot/ops/review"
+	"github.com/dbbot/dbbot/ops/review/lint"
+)
+
+// This file has what the card of an undo says beyond the ordinary review.
+
+func isGenerated(s apply.PreparedStep) bool { return s.Step.File().IsGenerated }
+
+// adaptReviewToUndo replaces the linter's losses in generated steps by the rows that were written since. What else
+// these steps drop or overwrite is the migration's own work. Nobody can edit them, so they get no advice.
+func (m *migrationPreview) adaptReviewToUndo() {
+	first := slices.IndexFunc(m.steps, isGenerated)
+	if first < 0 {
+		return
+	}
+
+	var findings []lint.Finding
+	for _, count := range m.undo.since.Destroyed {
+		findings = append(findings, m.buildLossFinding(count, first))
+	}
+	for _, f := range m.Findings {
+		if file := m.steps[f.Step].Step.File(); file.IsGenerated {
+			if f.LosesData || m.isAboutSavedValues(f) {
+				continue
+			}
+			f.SaferSQL = ""
+			f.BatchedSQL = ""
+			f.OffendingRowsSQL = showSQL(file, f.OffendingRowsSQL)
+		}
+		findings = append(findings, f)
+	}
+	m.ReplaceFindings(findings)
+
+	hasOwnDownFile := slices.ContainsFunc(m.steps, func(s apply.PreparedStep) bool { return !isGenerated(s) })
+	m.mayOverwrite = m.mayOverwrite && hasOwnDownFile
+}
+
+// isAboutSavedValues is true for a finding about the statements that return values, unless they would fail or wait.
+func (m migrationPreview) isAboutSavedValues(f lint.Finding) bool {
+	statements := m.steps[f.Step].Script.Statements
+	if f.Statement < 0 || f.Statement >= len(statements) || f.PredictsRefusal() || f.Holder != nil {
+		return false
+	}
+
+	_, file, _ := m.undo.stored.find(m.steps[f.Step].Step.Migration.Name)
+	sql := strings.TrimSuffix(strings.TrimSpace(statements[f.Statement].Text), ";")
+	return !strings.Contains(file.Reverse.FormatSchemaSQL(), sql)
+}
+
+// buildLossFinding keeps the level that the linter gives the drop, and with it the policy's number of approvals.
+func (m migrationPreview) buildLossFinding(count reverse.Count, step int) lint.Finding {
+	loss := lint.Finding{Rule: "drop-table", Level: lint.Warning, Step: step, Statement: -1, LosesData: true}
+	rows := answer.FormatGroupedCount(count.Rows, "row")
+	switch {
+	case count.IsUnknown:
+		loss.Message = fmt.Sprintf("dbbot could not count what was written to %s since.", describeColumn(count))
+	case count.Column == "":
+		loss.Message = fmt.Sprintf("This destroys %s written to %s since.", rows, count.Table)
+	default:
+		loss.Message = fmt.Sprintf("This destroys the values of %s in %s written since.", describeColumn(count), rows)
+	}
+
+	for _, f := range m.Findings {
+		isOfTable := strings.TrimPrefix(f.Table, "public.") == count.Table
+		if f.LosesData && isOfTable && f.Level == lint.Severe && strings.HasPrefix(f.Rule, "drop-") {
+			loss.Level = lint.Severe
+		}
+	}
+	return loss
+}
+
+func describeColumn(count reverse.Count) string {
+	return strings.TrimSuffix(count.Table+"."+count.Column, ".")
+}
+
+// returningValuesSection says which values return, and what happens to later writes. It may be nil.
+func (m migrationPreview) returningValuesSection() *answer.Section {
+	if !slices.ContainsFunc(m.steps, isGenerated) {
+		return nil
+	}
+
+	var lines []string
+	for _, s := range ops.Filter(m.steps, isGenerated) {
+		_, file, _ := m.undo.stored.find(s.Step.Migration.Name)
+		lines = append(lines, ops.Map(file.Reverse.Tables, describeSavedChanges)...)
+	}
+	lines = append(lines, m.describeLaterWrites()...)
+	if !m.needsBackup() {
+		lines = append(lines, "Nothing that was written since is lost.")
+	}
+
+	section := answer.Section{ID: "returning_values", Title: "Values"}
+	return fillSection(section, answer.TruncateLines(maxShownLosses, answer.NonEmptyLines(lines...), moreInDetails))
+}
+
+func describeSavedChanges(t reverse.SavedTable) string {
+	var sentences []string
+	add := func(rows int64, format string) {
+		if rows > 0 {
+			table := reverse.DescribeTables([]reverse.SavedTable{t})
+			sentences = append(sentences, fmt.Sprintf(format, answer.FormatGroupedCount(rows, "row"), table))
+		}
+	}
+	add(t.Updated, "It returns the old values to %s of %s.")
+	add(t.Deleted, "It brings back %s of %s.")
+	add(t.Inserted, "It removes %s that the migration added to %s.")
+	return strings.Join(sentences, " ")
+}
+
+func (m migrationPreview) describeLaterWrites() (lines []string) {
+	formatRows := func(count reverse.Count) string {
+		if count.IsUnknown {
+			return "an unknown number of rows"
+		}
+		return answer.FormatGroupedCount(count.Rows, "row")
+	}
+
+	for _, count := range m.undo.since.Kept {
+		lines = append(lines, fmt.Sprintf("Later changes to %s of %s stay.", formatRows(count), count.Table))
+	}
+	for _, count := range m.undo.since.NewRows {
+		value := "no value"
+		if _, isChosen := m.undo.choices.Values[count.Label]; isChosen {
+			value = "the value of set="
+		} else if count.HasDefault {
+			value = "its default"
+		}
+		lines = append(lines, fmt.Sprintf("%s gets %s in %s added since.", describeColumn(count), value, formatRows(count)))
+	}
+	for _, count := range m.undo.since.Orphans {
+		format := "The reference stays empty in %s of %s, because its target was deleted since."
+		if count.IsDeleted {
+			format = "It leaves out %s of %s, whose parent was deleted since, and the rows that depend on these."
+		}
+		lines = append(lines, fmt.Sprintf(format, formatRows(count), count.Table))
+	}
+	return lines
+}
+
+// rollbackFirstSection is for an undo that takes away what a live release may use. It may be nil.
+func (m migrationPreview) rollbackFirstSection() *answer.Section {
+	apps := ops.Filter(m.LiveCode.Apps, func(app review.LiveApp) bool {
+		return slices.ContainsFunc(m.steps, func(s apply.PreparedStep) bool {
+			return s.Step.Down && slices.Contains(app.Migrations, s.Step.Migration.Name)
+		})
+	})
+	removesNames := slices.ContainsFunc(m.Findings, func(f lint.Finding) bool { return f.Rename != nil })
+	for _, exists := range m.Rehearsal.ChangedColumns {
+		removesNames = removesNames || !exists
+	}
+	if len(apps) == 0 || (len(m.LiveFailures) == 0 && !removesNames) {
+		return nil
+	}
+
+	names := answer.JoinNames(ops.Map(apps, func(app review.LiveApp) string { return app.Name }))
+	text := "The live release of %s has this migration, and may need it. If so, roll the release back first."
+	if len(m.LiveFailures) > 0 {
+		text = "The live release of %s needs this migration. Roll the release back first."
+	}
+
+	section := &answer.Section{ID: "rollback_first", Title: "Live code", Summary: answer.Textf(text, names)}
+	for _, app := range ops.Filter(apps, func(app review.LiveApp) bool { return !app.IsAssumed }) {
+		button := command.CallButton(command.DeployRollbackInfo.AppCall(app.Name))
+		if len(apps) > 1 {
+			button.Name += " " + answer.ShortName(app.Name)
+		}
+		section.Buttons = append(section.Buttons, button)
+	}
+	return section
+}

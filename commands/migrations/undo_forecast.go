@@ -1,0 +1,121 @@
+package migrations
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/reverse"
+	"github.com/dbbot/dbbot/ops/review/rehearse"
+)
+
+// This file says on the card of a migration whether it can be undone. That affects no colour and no approval.
+
+// findUndoObstacle returns why the files cannot be undone, as sentences, or "".
+func findUndoObstacle(steps []apply.PreparedStep, set reverse.Set) string {
+	for i, s := range slices.Backward(steps) {
+		switch {
+		case s.Step.Migration.IsReversible() || (i < len(set.Reverses) && set.Reverses[i] != nil):
+		case s.Step.File().IsOfPrisma8:
+			return describeObstacle(steps, i, "dbbot writes no reverse for Prisma 8.")
+		case set.Obstacle != nil && set.Obstacle.Step < len(steps):
+			return describeObstacle(steps, set.Obstacle.Step, set.Obstacle.Reason)
+		default:
+			return describeObstacle(steps, i, rehearse.NotRehearsedReason)
+		}
+	}
+	return ""
+}
+
+func describeObstacle(steps []apply.PreparedStep, step int, reason string) string {
+	if len(steps) == 1 {
+		return "No Undo for this migration. " + reason
+	}
+	return "No Undo, because of " + answer.ShortName(steps[step].Step.Migration.Name) + ". " + reason
+}
+
+// hasProvedReverse reports whether all files can be undone, and at least one with its values.
+func (m migrationPreview) hasProvedReverse() bool {
+	set := m.Rehearsal.Reverses
+	isProved := func(r *reverse.Reverse) bool { return r != nil }
+	return m.forecastsUndo && slices.ContainsFunc(set.Reverses, isProved) && findUndoObstacle(m.steps, set) == ""
+}
+
+// describeUndo returns one line, or "" for a plan that is not about to apply merged files.
+func (m migrationPreview) describeUndo() string {
+	if !m.forecastsUndo || m.Rehearsal.Failure != nil {
+		return ""
+	}
+	if obstacle := findUndoObstacle(m.steps, m.Rehearsal.Reverses); obstacle != "" {
+		return obstacle
+	}
+	if !m.hasProvedReverse() {
+		return "Can be undone with " + ops.Plural(len(m.steps), "its down file.", "their down files.")
+	}
+
+	var tables []reverse.SavedTable
+	for _, r := range m.Rehearsal.Reverses.Reverses {
+		if r != nil {
+			tables = append(tables, r.Tables...)
+		}
+	}
+	if len(tables) == 0 {
+		return "Can be undone for a week."
+	}
+
+	blocked := "writes to"
+	if slices.ContainsFunc(tables, func(t reverse.SavedTable) bool { return t.BlocksReads }) {
+		blocked = "reads and writes of"
+	}
+	return "Can be undone for a week, with the old values. Saving them blocks " + blocked + " " +
+		reverse.DescribeTables(tables) + " during the run."
+}
+
+// nameBackupAsWayBack begins a sentence about values that the files destroy.
+func (m migrationPreview) nameBackupAsWayBack() string {
+	if m.hasProvedReverse() {
+		return "After a week, only a backup can undo"
+	}
+	return "Only a backup can undo"
+}
+
+// reverseParts has the forecast and the reverse as a file, which a team can commit as a new migration.
+func (m migrationPreview) reverseParts() []answer.Part {
+	line := m.describeUndo()
+	if line == "" {
+		return nil
+	}
+	section := answer.Section{ID: "undo", Title: "Undo", Summary: answer.PlainText(line)}
+	if !m.hasProvedReverse() {
+		return []answer.Part{{Section: &section}}
+	}
+
+	var sql strings.Builder
+	savesValues := false
+	for i, r := range slices.Backward(m.Rehearsal.Reverses.Reverses) {
+		migration := m.steps[i].Step.Migration
+		sql.WriteString("-- Reverses " + answer.ShortName(migration.Name) + "\n")
+		sql.WriteString(formatReverse(migration, r))
+		savesValues = savesValues || (r != nil && len(r.Tables) > 0)
+	}
+
+	if savesValues {
+		section.Lines = append(section.Lines, answer.PlainText("The file returns only the schema. Undo also returns the values."))
+	}
+	if strings.Contains(sql.String(), "***") {
+		section.Lines = append(section.Lines, answer.PlainText("Before you commit the file, replace each *** by its value."))
+	}
+	code := answer.Code{Title: "The reverse, which does not run now", Text: strings.TrimSpace(sql.String()), IsAdvice: true}
+	return []answer.Part{{Section: &section}, {Code: &code}}
+}
+
+func formatReverse(migration migrate.Migration, r *reverse.Reverse) string {
+	if r == nil {
+		bytesLeft := MaxShownSQLBytes
+		return strings.TrimSpace(redactedFileSQL(migration.Down, &bytesLeft).Text) + "\n"
+	}
+	return r.Mask(maskDefinition).FormatSchemaSQL()
+}

@@ -1,0 +1,215 @@
+package migrations
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrator"
+	"github.com/dbbot/dbbot/ops/reverse"
+	"github.com/dbbot/dbbot/ops/review/definition"
+	"github.com/dbbot/dbbot/ops/tablerows"
+)
+
+// An undo is a plan of migrate down. A migration without a down file gets the reverse that its run has stored.
+
+// storedReverses has the runs whose reverses a plan may use.
+type storedReverses []reverse.Run
+
+func (s storedReverses) find(name string) (_ reverse.Run, _ reverse.StoredFile, isFound bool) {
+	for _, run := range s {
+		if file, isFound := ops.Find(run.Files, func(f reverse.StoredFile) bool { return f.Name == name }); isFound {
+			return run, file, true
+		}
+	}
+	return reverse.Run{}, reverse.StoredFile{}, false
+}
+
+// undoPreview is what a plan knows about its generated steps. It is zero if there are none.
+type undoPreview struct {
+	stored  storedReverses
+	since   reverse.Since
+	choices reverse.Choices
+}
+
+// chooseUndoSteps is chooseSteps with the stored reverses.
+func (t Tools) chooseUndoSteps(
+	ctx context.Context, session migrator.Session, m *migrationPreview, wanted wantedSteps, chooseSteps stepChooser,
+) (steps []migrate.Step, err error) {
+	if wanted.undoneRequest != 0 {
+		if wanted.undoneFrom, err = t.findStartOfRun(ctx, wanted); err != nil {
+			return nil, err
+		}
+	}
+	stored, err := t.readStoredReverses(ctx, m.DatabaseMigrations)
+	if err != nil {
+		return nil, err
+	}
+
+	var reversed []migrate.Migration
+	for _, run := range stored {
+		for _, file := range run.Files {
+			reversed = append(reversed, buildReversedMigration(file, reverse.Choices{}))
+		}
+	}
+	steps, err = chooseSteps(m.Status.WithReverses(reversed), wanted)
+	if err != nil {
+		return nil, stored.explainMissingReverse(err, m.Status)
+	}
+
+	history, reverses := stored.listReverses(steps)
+	if len(reverses) == 0 {
+		return steps, nil
+	}
+	m.undo = undoPreview{stored: stored}
+	if _, err := session.RunReadOnly(ctx, tablerows.StoreResult(&m.undo.since, reverse.ReadSince(history, reverses))); err != nil {
+		return nil, err
+	}
+	if m.undo.choices, err = chooseValues(m.undo.since, wanted); err != nil {
+		return nil, err
+	}
+
+	for i, step := range steps {
+		if _, file, _ := stored.find(step.Migration.Name); step.File().IsGenerated {
+			steps[i].Migration = buildReversedMigration(file, m.undo.choices)
+		}
+	}
+	return steps, nil
+}
+
+// findStartOfRun returns the version at which the request to undo began.
+func (t Tools) findStartOfRun(ctx context.Context, wanted wantedSteps) (string, error) {
+	if t.Requests == nil {
+		return "", command.ErrNoRequests
+	}
+	request, err := t.Requests.FindRequest(ctx, wanted.undoneRequest)
+	if err != nil {
+		return "", err
+	}
+
+	plan := readUpPlan(request)
+	switch {
+	case len(plan.Steps) == 0 || request.Target.Database != wanted.target.Database:
+		return "", &ops.Error{
+			Message: fmt.Sprintf("%s applied no migrations to %s.", request.ID, answer.ShortName(wanted.target.Database)),
+			Hint:    "/db migrate history names the request of each migration.",
+		}
+	case time.Since(request.RequestedAt) >= tablerows.UndoTTL:
+		return "", &ops.Error{
+			Message: request.ID.String() + " is older than a week, so it has no Undo any more.",
+			Hint:    "Merge a file that corrects it. If it has a down file, use /db migrate down.",
+		}
+	}
+	return plan.From, nil
+}
+
+// readStoredReverses omits the files that have been undone or have run again since.
+func (t Tools) readStoredReverses(ctx context.Context, d DatabaseMigrations) (stored storedReverses, _ error) {
+	if t.TaskRecords == nil {
+		return nil, nil
+	}
+
+	steps := d.Status.ListLastUpSteps()
+	steps = steps[:min(len(steps), reverse.MaxFiles)]
+	for _, request := range slices.Compact(ops.Map(steps, func(s migrate.RecordedStep) int64 { return s.Request })) {
+		run, err := reverse.ReadRun(ctx, t.TaskRecords, d.Target.Database, request)
+		if err != nil {
+			return nil, &ops.Error{
+				Message: "dbbot could not read the stored reverses.",
+				Hint:    "Try again in a moment.",
+				Cause:   fmt.Errorf("%w: %w", ops.ErrUnavailable, err),
+			}
+		}
+
+		run.Files = ops.Filter(run.Files, func(file reverse.StoredFile) bool {
+			return slices.ContainsFunc(steps, func(s migrate.RecordedStep) bool {
+				return s.Request == request && s.Name == file.Name && s.Sum == file.Sum
+			})
+		})
+		stored = append(stored, run)
+	}
+	return stored, nil
+}
+
+// explainMissingReverse adds why the newest run has kept no reverse.
+func (s storedReverses) explainMissingReverse(err error, status migrate.Status) error {
+	name := migrate.FindIrreversibleName(err)
+	step, _ := ops.Find(status.ListLastUpSteps(), func(step migrate.RecordedStep) bool { return step.Name == name })
+	run, _ := ops.Find(s, func(run reverse.Run) bool { return run.Request == step.Request })
+	if run.Reason == "" {
+		return err
+	}
+	return &ops.Error{
+		Message: run.Reason,
+		Hint:    "Merge a file that corrects it. /db restore gets old values from a backup.",
+		Cause:   err,
+	}
+}
+
+// listReverses returns those of the generated steps, in their order.
+func (s storedReverses) listReverses(steps []migrate.Step) (history migrate.HistoryTable, all []*reverse.Reverse) {
+	for _, step := range steps {
+		if run, file, _ := s.find(step.Migration.Name); step.File().IsGenerated {
+			history = run.History
+			all = append(all, file.Reverse)
+		}
+	}
+	return history, all
+}
+
+func buildReversedMigration(file reverse.StoredFile, choices reverse.Choices) migrate.Migration {
+	shownSQL := file.Reverse.Mask(maskDefinition).FormatSQL(choices)
+	return migrate.Migration{
+		Name:    file.Name,
+		Version: file.Version,
+		Up:      &migrate.File{Path: file.Path, Sum: file.Sum},
+		Down:    migrate.NewGeneratedFile(file.Name, file.Reverse.FormatSQL(choices), shownSQL),
+	}
+}
+
+func maskDefinition(sql string) string { return definition.NewMask(nil).ApplyToStatement(sql) }
+
+// showSQL hides the secrets in a part of a generated file. Others hide them themselves.
+func showSQL(file *migrate.File, sql string) string {
+	if file.IsGenerated {
+		return maskDefinition(sql)
+	}
+	return sql
+}
+
+// addStoredReverses returns the folder as the approved plan has seen it, with its generated files.
+func (t Tools) addStoredReverses(
+	ctx context.Context, plan MigrationPlan, set migrate.MigrationSet,
+) (_ migrate.MigrationSet, stored storedReverses, _ error) {
+	for _, step := range ops.Filter(plan.Steps, func(s plannedStep) bool { return s.ReverseOf != 0 }) {
+		run, err := reverse.ReadRun(ctx, t.TaskRecords, plan.Alias, int64(step.ReverseOf))
+		if err != nil {
+			return set, nil, err
+		}
+
+		stored = append(stored, run)
+		if _, file, isFound := (storedReverses{run}).find(step.Name); isFound {
+			others := ops.Filter(set.Migrations, func(m migrate.Migration) bool { return m.Name != step.Name })
+			set.Migrations = append(others, buildReversedMigration(file, plan.getChoices()))
+		}
+	}
+	return set, stored, nil
+}
+
+func (m MigrationPlan) getChoices() reverse.Choices {
+	return reverse.Choices{Values: m.Values, AppliesDeletions: m.AppliesDeletions}
+}
+
+// findReverseOf returns the request that has stored the file of a step, or 0 for a file of the folder.
+func (u undoPreview) findReverseOf(step migrate.Step) approval.RequestID {
+	if run, _, _ := u.stored.find(step.Migration.Name); step.File().IsGenerated {
+		return approval.RequestID(run.Request)
+	}
+	return 0
+}

@@ -1,0 +1,125 @@
+package migrations
+
+import (
+	"context"
+	"slices"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/requests"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/reverse"
+	"github.com/dbbot/dbbot/ops/review"
+	"github.com/dbbot/dbbot/ops/tablerows"
+)
+
+// undoRecording prepares the undo of a run of up migrations.
+type undoRecording struct {
+	request   approval.Request
+	steps     []apply.PreparedStep
+	rehearsed reverse.Set
+	recorders []*reverse.Recorder // by step; may be shorter than steps, and have nils
+}
+
+// beginUndoRecording sets the observers of the steps.
+func (t Tools) beginUndoRecording(request approval.Request, steps []apply.PreparedStep) undoRecording {
+	recording := undoRecording{request: request, steps: steps}
+	if t.TaskRecords == nil || steps[0].Step.Down {
+		return recording
+	}
+
+	recording.rehearsed = t.Rehearsals.FindReverses(request.Target.Database, review.ToParsedSteps(steps))
+	recording.recorders = reverse.NewRecorders(recording.rehearsed, int64(request.ID), request.RequestedAt)
+	for i, recorder := range recording.recorders {
+		if recorder != nil {
+			steps[i].Observer = recorder
+		}
+	}
+	return recording
+}
+
+// buildRun has the reverses of the finished steps.
+func (u undoRecording) buildRun(finishedCount int) reverse.Run {
+	run := reverse.Run{Request: int64(u.request.ID), RequestedAt: u.request.RequestedAt}
+	kept := u.rehearsed
+	for i, recorder := range u.recorders[:min(finishedCount, len(u.recorders))] {
+		if recorder == nil {
+			continue
+		}
+		recorded, err := recorder.Result()
+		if err != nil {
+			kept = kept.WithObstacle(i, reverse.Explain(err))
+			continue
+		}
+
+		m := u.steps[i].Step.Migration
+		file := reverse.StoredFile{Name: m.Name, Path: m.Up.Path, Sum: m.Up.Sum, Version: m.Version, Reverse: recorded}
+		run.Files = append(run.Files, file)
+		run.History = recorder.History()
+	}
+
+	run.Reason = findUndoObstacle(u.steps[:finishedCount], kept)
+	return run
+}
+
+// offerUndo stores the reverses of the finished files, and adds the button or the reason to the outcome.
+func (t Tools) offerUndo(ctx context.Context, outcome *answer.View, recording undoRecording, report apply.Report) {
+	isHalfDone := report.Failure != nil && !report.Failure.NothingRemains
+	if len(report.FinishedSteps) == 0 || isHalfDone || t.TaskRecords == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), outcomeReadTimeout)
+	defer cancel()
+
+	request := recording.request
+	run := recording.buildRun(len(report.FinishedSteps))
+	if len(run.Files) > 0 || run.Reason != "" {
+		if err := reverse.SaveRun(ctx, t.TaskRecords, request.Target.Database, run); err != nil && run.Reason == "" {
+			run.Reason = "No Undo, because dbbot could not store the reverse: " + answer.ErrorText(err)
+		}
+	}
+
+	section := answer.Section{ID: "undo", Title: "Undo", Summary: answer.PlainText(run.Reason)}
+	if run.Reason == "" {
+		until := answer.MomentSpan(request.RequestedAt.Add(tablerows.UndoTTL))
+		section.Summary = answer.Textf("You can undo this until %v.", until)
+		section.Buttons = []answer.Button{requests.UndoMigrationButton(request)}
+		outcome.Result.CanUndoMigration = true
+	}
+	outcome.AddSection(section)
+	outcome.Short.AddParagraph(ops.NoSeverity, section.Summary)
+	outcome.Short.Buttons = append(outcome.Short.Buttons, section.Buttons...)
+}
+
+// addUndoCheck says whether the objects are as before the migrations, if all steps were generated.
+func (t Tools) addUndoCheck(
+	ctx context.Context, outcome *answer.View, database string, stored storedReverses, prepared []apply.PreparedStep,
+) {
+	if slices.ContainsFunc(prepared, func(s apply.PreparedStep) bool { return !isGenerated(s) }) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), outcomeReadTimeout)
+	defer cancel()
+	session := t.Migrator.NewSession(database)
+	defer session.Close()
+
+	var object string
+	history, reverses := stored.listReverses(ops.Map(prepared, func(s apply.PreparedStep) migrate.Step { return s.Step }))
+	_, err := session.RunReadOnly(ctx, tablerows.StoreResult(&object, reverse.FindRemainingDifference(history, reverses)))
+
+	section := answer.Section{ID: "undo_check", Title: "Schema"}
+	switch {
+	case err != nil:
+		section.Severity = ops.Unknown
+		section.Summary = answer.Textf("dbbot could not compare the schema afterwards: %s", answer.ErrorText(err))
+	case object != "":
+		section.Severity = ops.Warning
+		section.Summary = answer.Textf("The schema differs from that before the migration, in %s.", object)
+	default:
+		section.Summary = answer.PlainText("The changed objects are as before the migration.")
+	}
+	outcome.AddWithSeverity(&section)
+	outcome.Short.AddWithSeverity(answer.Paragraph(section.Severity, section.Summary))
+}
