@@ -12,7 +12,8 @@ import (
 
 // CanUndo reports whether dbbot offers the command undo for a request.
 func CanUndo(r approval.Request) bool {
-	return time.Since(r.RequestedAt) <= tablerows.UndoTTL && ReadResult(r).CanUndoRows
+	result := ReadResult(r)
+	return time.Since(r.RequestedAt) <= tablerows.UndoTTL && (result.CanUndoRows || result.CanUndoMigration)
 }
 
 // UndoWarning is what people confirm before they request an undo.

@@ -47,7 +47,7 @@ func UndoSections(ctx context.Context, reader RequestReader, targets []ops.Targe
 // undoButtons returns the button that restores the rows that a request changed. It returns nil if dbbot keeps no rows of the request, or if
 // a later request of the list has restored them.
 func undoButtons(r approval.Request, list []approval.Request) []answer.Button {
-	if !CanUndo(r) {
+	if !CanUndo(r) || !ReadResult(r).CanUndoRows {
 		return nil
 	}
 
@@ -87,10 +87,6 @@ func UndoMigrationButton(r approval.Request) answer.Button {
 	call := command.MigrateDownInfo.DatabaseCall(r.Target.Database)
 	call.Args[command.UndoneRequestArg.Name] = strconv.FormatInt(int64(r.ID), 10)
 
-	return answer.Button{
-		Name:    "Undo",
-		ID:      "Undo migration",
-		Call:    call,
-		Confirm: command.NewRequestConfirm("Undo "+r.ID.String()+"?", "The database returns to the schema before its migrations."),
-	}
+	confirm := command.NewRequestConfirm("Undo "+r.ID.String()+"?", UndoWarning)
+	return answer.Button{Name: "Undo", ID: "Undo migration", Call: call, Confirm: confirm}
 }
