@@ -35,10 +35,10 @@ func (m migrationPreview) shortPlanView(r reader) *answer.View {
 	}
 	short.AddWithSeverity(m.recoveryParagraph())
 	short.AddSections(m.adviceParagraph())
-	short.AddParagraph(ops.NoSeverity, answer.NonEmptyLines(m.describeUndo())...)
 	m.addChangesAndSQL(short, r)
 
 	short.AddParagraph(ops.NoSeverity, m.describeUnusualSteps()...)
+	short.AddParagraph(ops.NoSeverity, answer.NonEmptyLines(m.describeUndo())...)
 	m.addEvidence(short)
 	for _, paragraph := range slices.DeleteFunc(circumstances, isProblem) {
 		paragraph.Severity = short.NotChecked.WithdrawOK(paragraph.Severity) // its colour would be that of the card

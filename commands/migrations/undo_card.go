@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/reverse"
 	"github.com/dbbot/dbbot/ops/review"
+	"github.com/dbbot/dbbot/ops/review/harm"
 	"github.com/dbbot/dbbot/ops/review/lint"
 )
 
@@ -32,7 +33,7 @@ func (m *migrationPreview) adaptReviewToUndo() {
 	}
 	for _, f := range m.Findings {
 		if file := m.steps[f.Step].Step.File(); file.IsGenerated {
-			if f.LosesData || m.isAboutSavedValues(f) {
+			if m.isFalseForUndo(f) {
 				continue
 			}
 			f.SaferSQL = ""
@@ -45,6 +46,19 @@ func (m *migrationPreview) adaptReviewToUndo() {
 
 	hasOwnDownFile := slices.ContainsFunc(m.steps, func(s apply.PreparedStep) bool { return !isGenerated(s) })
 	m.mayOverwrite = m.mayOverwrite && hasOwnDownFile
+}
+
+// isFalseForUndo reports whether a finding holds only for a file that people have written.
+func (m migrationPreview) isFalseForUndo(f lint.Finding) bool {
+	name := m.steps[f.Step].Step.Migration.Name
+	mayNeedMigration := func(app review.LiveApp) bool {
+		return app.Migrations == nil || slices.Contains(app.Migrations, name)
+	}
+	isRolledBack := len(m.LiveCode.Apps) > 0 && !slices.ContainsFunc(m.LiveCode.Apps, mayNeedMigration)
+	if f.HarmKind() == harm.BreaksOlderCode && isRolledBack {
+		return true
+	}
+	return f.LosesData || f.Rule == "password-in-file" || m.isAboutSavedValues(f)
 }
 
 // isAboutSavedValues is true for a finding about the statements that return values, unless they would fail or wait.

@@ -14,34 +14,35 @@ import (
 
 // This file says on the card of a migration whether it can be undone. That affects no colour and no approval.
 
-// findUndoObstacle returns why the files cannot be undone, as sentences, or "".
-func findUndoObstacle(steps []apply.PreparedStep, set reverse.Set) string {
+// findUndoObstacle returns the last file that cannot be undone, with a sentence about it. Both are empty if all can.
+func findUndoObstacle(steps []apply.PreparedStep, set reverse.Set) (name, reason string) {
 	for i, s := range slices.Backward(steps) {
 		switch {
 		case s.Step.Migration.IsReversible() || (i < len(set.Reverses) && set.Reverses[i] != nil):
 		case s.Step.File().IsOfPrisma8:
-			return describeObstacle(steps, i, "dbbot writes no reverse for Prisma 8.")
+			return s.Step.Migration.Name, "dbbot writes no reverse for Prisma 8."
 		case set.Obstacle != nil && set.Obstacle.Step < len(steps):
-			return describeObstacle(steps, set.Obstacle.Step, set.Obstacle.Reason)
+			return steps[set.Obstacle.Step].Step.Migration.Name, set.Obstacle.Reason
 		default:
-			return describeObstacle(steps, i, rehearse.NotRehearsedReason)
+			return s.Step.Migration.Name, rehearse.NotRehearsedReason
 		}
 	}
-	return ""
+	return "", ""
 }
 
-func describeObstacle(steps []apply.PreparedStep, step int, reason string) string {
-	if len(steps) == 1 {
+func describeObstacle(stepCount int, name, reason string) string {
+	if stepCount == 1 {
 		return "No Undo for this migration. " + reason
 	}
-	return "No Undo, because of " + answer.ShortName(steps[step].Step.Migration.Name) + ". " + reason
+	return "No Undo, because of " + answer.ShortName(name) + ". " + reason
 }
 
 // hasProvedReverse reports whether all files can be undone, and at least one with its values.
 func (m migrationPreview) hasProvedReverse() bool {
 	set := m.Rehearsal.Reverses
 	isProved := func(r *reverse.Reverse) bool { return r != nil }
-	return m.forecastsUndo && slices.ContainsFunc(set.Reverses, isProved) && findUndoObstacle(m.steps, set) == ""
+	_, reason := findUndoObstacle(m.steps, set)
+	return m.forecastsUndo && slices.ContainsFunc(set.Reverses, isProved) && reason == ""
 }
 
 // describeUndo returns one line, or "" for a plan that is not about to apply merged files.
@@ -49,8 +50,8 @@ func (m migrationPreview) describeUndo() string {
 	if !m.forecastsUndo || m.Rehearsal.Failure != nil {
 		return ""
 	}
-	if obstacle := findUndoObstacle(m.steps, m.Rehearsal.Reverses); obstacle != "" {
-		return obstacle
+	if name, reason := findUndoObstacle(m.steps, m.Rehearsal.Reverses); reason != "" {
+		return describeObstacle(len(m.steps), name, reason)
 	}
 	if !m.hasProvedReverse() {
 		return "Can be undone with " + ops.Plural(len(m.steps), "its down file.", "their down files.")

@@ -137,16 +137,16 @@ func (t Tools) readStoredReverses(ctx context.Context, d DatabaseMigrations) (st
 	return stored, nil
 }
 
-// explainMissingReverse adds why the newest run has kept no reverse.
+// explainMissingReverse adds why dbbot has kept no reverse of a file that lacks a down file.
 func (s storedReverses) explainMissingReverse(err error, status migrate.Status) error {
 	name := migrate.FindIrreversibleName(err)
 	step, _ := ops.Find(status.ListLastUpSteps(), func(step migrate.RecordedStep) bool { return step.Name == name })
 	run, _ := ops.Find(s, func(run reverse.Run) bool { return run.Request == step.Request })
-	if run.Reason == "" {
+	if name == "" || run.IrreversibleFile != name {
 		return err
 	}
 	return &ops.Error{
-		Message: run.Reason,
+		Message: ops.ErrorMessage(err, "") + " " + run.Reason,
 		Hint:    "Merge a file that corrects it. /db restore gets old values from a backup.",
 		Cause:   err,
 	}

@@ -60,7 +60,7 @@ func (u undoRecording) buildRun(finishedCount int) reverse.Run {
 		run.History = recorder.History()
 	}
 
-	run.Reason = findUndoObstacle(u.steps[:finishedCount], kept)
+	run.IrreversibleFile, run.Reason = findUndoObstacle(u.steps[:finishedCount], kept)
 	return run
 }
 
@@ -75,14 +75,18 @@ func (t Tools) offerUndo(ctx context.Context, outcome *answer.View, recording un
 
 	request := recording.request
 	run := recording.buildRun(len(report.FinishedSteps))
+	var err error
 	if len(run.Files) > 0 || run.Reason != "" {
-		if err := reverse.SaveRun(ctx, t.TaskRecords, request.Target.Database, run); err != nil && run.Reason == "" {
-			run.Reason = "No Undo, because dbbot could not store the reverse: " + answer.ErrorText(err)
-		}
+		err = reverse.SaveRun(ctx, t.TaskRecords, request.Target.Database, run)
 	}
 
-	section := answer.Section{ID: "undo", Title: "Undo", Summary: answer.PlainText(run.Reason)}
-	if run.Reason == "" {
+	section := answer.Section{ID: "undo", Title: "Undo"}
+	switch {
+	case run.Reason != "":
+		section.Summary = answer.PlainText(describeObstacle(len(recording.steps), run.IrreversibleFile, run.Reason))
+	case err != nil:
+		section.Summary = answer.PlainText("No Undo, because dbbot could not store the reverse: " + answer.ErrorText(err))
+	default:
 		until := answer.MomentSpan(request.RequestedAt.Add(tablerows.UndoTTL))
 		section.Summary = answer.Textf("You can undo this until %v.", until)
 		section.Buttons = []answer.Button{requests.UndoMigrationButton(request)}

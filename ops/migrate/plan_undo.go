@@ -98,8 +98,8 @@ func (s Status) PlanUndo(request int64, from string) ([]Step, error) {
 	}
 	if len(own) == 0 {
 		return nil, &ops.Error{
-			Message: fmt.Sprintf("The migrations of request #%d are no longer applied by it, so there is nothing to undo.", request),
-			Hint:    "See /db migrate history.",
+			Message: fmt.Sprintf("Request #%d has no applied migration, so there is nothing to undo.", request),
+			Hint:    "/db migrate history shows whether it failed, or who has undone it.",
 		}
 	}
 
@@ -113,8 +113,9 @@ func (s Status) PlanUndo(request int64, from string) ([]Step, error) {
 		}
 	}
 	if len(later) > 0 {
+		names := ops.JoinNames(Names(later), len(later))
 		return nil, &ops.Error{
-			Message: fmt.Sprintf("Request #%d cannot be undone, because %s ran after it.", request, ops.JoinNames(Names(later), len(later))),
+			Message: fmt.Sprintf("Request #%d cannot be undone, because %s ran after it.", request, names),
 			Hint:    "Undo " + ops.Plural(len(later), "that", "those") + " first, or merge a file that corrects the migration.",
 		}
 	}

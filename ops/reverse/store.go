@@ -20,7 +20,8 @@ type Run struct {
 	RequestedAt time.Time
 	History     toolhistory.TableName
 	Files       []StoredFile
-	Reason      string // why a file has no reverse, as whole sentences; empty if all have one
+
+	IrreversibleFile, Reason string // the last file without a reverse, and a sentence about it; may be empty
 }
 
 // StoredFile also says what the history needs of the file, because a revert removes that from the folder.

@@ -17,6 +17,9 @@ func prepareWorld(t *testing.T, w *worldtest.World, name string, instances int) 
 	databases := w.Databases
 
 	switch {
+	case name == "migrate_undo.txt":
+		w.File = "testdata/migrate_undo.yml"
+		w.Shop = programtest.NewPrismaShop(t, databases)
 	case name == "migrate_prisma.txt":
 		w.File, w.Shop = "testdata/migrate.yml", programtest.NewPrismaShop(t, databases)
 	case name == "migrate_drizzle.txt":
