@@ -117,7 +117,8 @@ func (m migrationPreview) describeEarlierLosses() (lines []answer.Text) {
 			lines = append(lines, answer.Textf("The data that %v deleted stays lost. Only a backup has it.", name))
 		}
 		if columns := listOverwrittenColumns(s); len(columns) > 0 {
-			const text = "dbbot has not saved the values of %s that %v replaced. Only its down file or a backup returns them."
+			const text = "The values of %s that %v replaced were not saved. " +
+				"Only its down file or a backup can return them."
 			lines = append(lines, answer.Textf(text, answer.JoinNames(columns), name))
 		}
 	}
@@ -178,7 +179,8 @@ func (m migrationPreview) recoveryParagraph() *answer.Section {
 
 	age := answer.FormatElapsed(b.now, b.newestVerified.Started)
 	if !b.newestVerified.IsVerified() {
-		return paragraph(ops.Warning, onlyBackup+". The latest is "+age+" old, and dbbot could only compare its checksum.")
+		return paragraph(ops.Warning, onlyBackup+". The latest is "+age+" old, "+
+			"and dbbot could only compare its checksum.")
 	}
 	if b.newestVerified.IsOnlyRead() {
 		latest := "The latest is " + age + " old, and was " + backups.OnlyReadText + "."

@@ -151,7 +151,8 @@ func (m migrationPreview) describeLaterWrites() (lines []string) {
 		} else if count.HasDefault {
 			value = "its default"
 		}
-		lines = append(lines, fmt.Sprintf("%s gets %s in %s added since.", describeColumn(count), value, formatRows(count)))
+		column := describeColumn(count)
+		lines = append(lines, fmt.Sprintf("%s gets %s in %s added since.", column, value, formatRows(count)))
 	}
 	for _, count := range m.undo.since.Orphans {
 		format := "The reference stays empty in %s of %s, because its target was deleted since."

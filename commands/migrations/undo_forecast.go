@@ -104,12 +104,13 @@ func (m migrationPreview) reverseParts() []answer.Part {
 	}
 
 	if savesValues {
-		section.Lines = append(section.Lines, answer.PlainText("The file returns only the schema. Undo also returns the values."))
+		section.Lines = answer.NonEmptyLines("The file returns only the schema. Undo also returns the values.")
 	}
 	if strings.Contains(sql.String(), "***") {
-		section.Lines = append(section.Lines, answer.PlainText("Before you commit the file, replace each *** by its value."))
+		section.Lines = append(section.Lines, answer.PlainText("To commit the file, replace each *** by its value."))
 	}
-	code := answer.Code{Title: "The reverse, which does not run now", Text: strings.TrimSpace(sql.String()), IsAdvice: true}
+	const title = "The reverse, which does not run now"
+	code := answer.Code{Title: title, Text: strings.TrimSpace(sql.String()), IsAdvice: true}
 	return []answer.Part{{Section: &section}, {Code: &code}}
 }
 

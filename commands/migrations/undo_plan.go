@@ -68,7 +68,8 @@ func (t Tools) chooseUndoSteps(
 		return steps, nil
 	}
 	m.undo = undoPreview{stored: stored}
-	if _, err := session.RunReadOnly(ctx, tablerows.StoreResult(&m.undo.since, reverse.ReadSince(history, reverses))); err != nil {
+	readSince := tablerows.StoreResult(&m.undo.since, reverse.ReadSince(history, reverses))
+	if _, err := session.RunReadOnly(ctx, readSince); err != nil {
 		return nil, err
 	}
 	if m.undo.choices, err = chooseValues(m.undo.since, wanted); err != nil {
@@ -97,7 +98,7 @@ func (t Tools) findStartOfRun(ctx context.Context, wanted wantedSteps) (string, 
 	switch {
 	case len(plan.Steps) == 0 || request.Target.Database != wanted.target.Database:
 		return "", &ops.Error{
-			Message: fmt.Sprintf("%s applied no migrations to %s.", request.ID, answer.ShortName(wanted.target.Database)),
+			Message: request.ID.String() + " applied no migrations to " + answer.ShortName(wanted.target.Database) + ".",
 			Hint:    "/db migrate history names the request of each migration.",
 		}
 	case time.Since(request.RequestedAt) >= tablerows.UndoTTL:

@@ -85,10 +85,14 @@ func (t Tools) offerUndo(ctx context.Context, outcome *answer.View, recording un
 	case run.Reason != "":
 		section.Summary = answer.PlainText(describeObstacle(len(recording.steps), run.IrreversibleFile, run.Reason))
 	case err != nil:
-		section.Summary = answer.PlainText("No Undo, because dbbot could not store the reverse: " + answer.ErrorText(err))
+		section.Summary = answer.Textf("No Undo, because dbbot could not store the reverse: %s", answer.ErrorText(err))
 	default:
 		until := answer.MomentSpan(request.RequestedAt.Add(tablerows.UndoTTL))
 		section.Summary = answer.Textf("You can undo this until %v.", until)
+		if finished := len(report.FinishedSteps); finished < len(recording.steps) {
+			count := ops.FormatCount(finished, "finished migration")
+			section.Summary = answer.Textf("You can undo the %s until %v.", count, until)
+		}
 		section.Buttons = []answer.Button{requests.UndoMigrationButton(request)}
 		outcome.Result.CanUndoMigration = true
 	}
@@ -110,8 +114,9 @@ func (t Tools) addUndoCheck(
 	defer session.Close()
 
 	var object string
-	history, reverses := stored.listReverses(ops.Map(prepared, func(s apply.PreparedStep) migrate.Step { return s.Step }))
-	_, err := session.RunReadOnly(ctx, tablerows.StoreResult(&object, reverse.FindRemainingDifference(history, reverses)))
+	steps := ops.Map(prepared, func(s apply.PreparedStep) migrate.Step { return s.Step })
+	findDifference := reverse.FindRemainingDifference(stored.listReverses(steps))
+	_, err := session.RunReadOnly(ctx, tablerows.StoreResult(&object, findDifference))
 
 	section := answer.Section{ID: "undo_check", Title: "Schema"}
 	switch {

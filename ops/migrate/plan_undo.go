@@ -116,7 +116,7 @@ func (s Status) PlanUndo(request int64, from string) ([]Step, error) {
 		names := ops.JoinNames(Names(later), len(later))
 		return nil, &ops.Error{
 			Message: fmt.Sprintf("Request #%d cannot be undone, because %s ran after it.", request, names),
-			Hint:    "Undo " + ops.Plural(len(later), "that", "those") + " first, or merge a file that corrects the migration.",
+			Hint:    "Undo " + ops.Plural(len(later), "that", "those") + " first, or merge a correcting file.",
 		}
 	}
 

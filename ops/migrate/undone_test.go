@@ -53,19 +53,34 @@ var undoneCases = map[string]struct {
 	"corrected":            {1, func(u *undoneFolder) { u.addFile("SELECT 3") }, 1, 2},
 	"other down file":      {1, func(u *undoneFolder) { u.files[2].Down = newFile("down.sql", "SELECT 4") }, 1, 0},
 	"applied by the tool":  {1, (*undoneFolder).forgetUpSteps, 1, 0},
-	"applied by the tool, and edited": {1, func(u *undoneFolder) {
-		u.forgetUpSteps()
-		u.editFile(2)
-	}, 0, 1},
-	"applied by the tool, and undone by 0.18": {1, func(u *undoneFolder) {
-		u.forgetUpSteps()
-		u.steps[0].Sum = u.files[2].Down.Sum
-	}, 1, 0},
+	"applied by the tool, and edited": {
+		1,
+		func(u *undoneFolder) {
+			u.forgetUpSteps()
+			u.editFile(2)
+		},
+		0,
+		1,
+	},
+	"applied by the tool, and undone by 0.18": {
+		1,
+		func(u *undoneFolder) {
+			u.forgetUpSteps()
+			u.steps[0].Sum = u.files[2].Down.Sum
+		},
+		1,
+		0,
+	},
 	"undone by 0.18": {1, func(u *undoneFolder) { u.steps[3].Sum = u.files[2].Down.Sum }, 1, 0},
-	"renamed": {1, func(u *undoneFolder) {
-		u.addFile(string(u.files[2].Up.SQL))
-		u.files = slices.Delete(u.files, 2, 3)
-	}, 1, 0},
+	"renamed": {
+		1,
+		func(u *undoneFolder) {
+			u.addFile(string(u.files[2].Up.SQL))
+			u.files = slices.Delete(u.files, 2, 3)
+		},
+		1,
+		0,
+	},
 	"run again, and lost in a restore": {1, func(u *undoneFolder) { u.steps = append(u.steps, u.steps[2]) }, 0, 1},
 }
 

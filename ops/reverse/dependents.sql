@@ -1,7 +1,8 @@
 -- The ids of all objects that depend on those in $1, also indirectly. The rule of a view stands for that view.
 -- A column is only reached from its enum. ALTER COLUMN TYPE rebuilds its indexes and constraints by itself.
 WITH RECURSIVE found (class, oid, number) AS (
-  SELECT split_part(id, ' ', 1)::oid, split_part(id, ' ', 2)::oid, split_part(id, ' ', 3)::int FROM unnest($1::text[]) id
+  SELECT split_part(id, ' ', 1)::oid, split_part(id, ' ', 2)::oid, split_part(id, ' ', 3)::int
+  FROM unnest($1::text[]) id
   UNION
   SELECT CASE WHEN w.oid IS NULL THEN classid ELSE 'pg_catalog.pg_class'::regclass::oid END,
     coalesce(w.ev_class, objid), objsubid

@@ -107,7 +107,8 @@ func listRenames(before, after Reading) (renames []statement) {
 	earlier := before.mapByID()
 	for _, o := range sortByKind(after.list(func(o *object) bool { return earlier[o.ID] != nil }), renameOrder) {
 		old := earlier[o.ID]
-		oldSchema, newSchema := before["SCHEMA "+old.Facts.Schema], after["SCHEMA "+o.Facts.Schema]
+		oldSchema := before["SCHEMA "+old.Facts.Schema]
+		newSchema := after["SCHEMA "+o.Facts.Schema]
 		switch {
 		case old.Name != o.Name:
 			renames = append(renames, statement{SQL: o.RenameSQL + old.Name})
@@ -129,16 +130,16 @@ func sortByKind(objects []*object, kinds []string) (sorted []*object) {
 // These orders need few repeated attempts, and let the saved values return before the rules that they must meet.
 var (
 	partKinds = []string{
-		kindSetting, kindTrigger, kindRule, kindPolicy, kindView, kindForeignKey, kindConstraint, kindIndex, kindIdentity,
-		kindNotNull, kindDefault,
+		kindSetting, kindTrigger, kindRule, kindPolicy, kindView, kindForeignKey, kindConstraint, kindIndex,
+		kindIdentity, kindNotNull, kindDefault,
 	}
 	droppedLastKinds  = []string{kindColumn, kindSequence, kindFunction, kindType, kindEnum, kindExtension, kindSchema}
 	kindsBeforeValues = []string{
 		kindSchema, kindEnum, kindType, kindSequence, kindFunction, kindTable, kindColumn, kindDefault,
 	}
 	kindsAfterValues = []string{
-		kindNotNull, kindIdentity, kindConstraint, kindIndex, kindForeignKey, kindView, kindPolicy, kindRule, kindTrigger,
-		kindSetting,
+		kindNotNull, kindIdentity, kindConstraint, kindIndex, kindForeignKey, kindView, kindPolicy, kindRule,
+		kindTrigger, kindSetting,
 	}
 )
 
@@ -284,7 +285,8 @@ func listCreations(missing []*object, current, dropped Reading) (creations []sta
 func (g generator) listPropertyChanges(current Reading) []statement {
 	var drops, creations []*object
 	for _, key := range listDifferences(current, g.wanted) {
-		present, wanted := current[key], g.wanted[key]
+		present := current[key]
+		wanted := g.wanted[key]
 		if present != nil && findReplacement(present, wanted) == "" {
 			drops = append(drops, present)
 		}

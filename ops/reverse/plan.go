@@ -122,14 +122,8 @@ func listAdditions(file File) (additions []Addition) {
 func (r *Reverse) planTable(file File, table *object, later map[string]*object, losesColumn bool) error {
 	after := later[table.ID]
 	isWritten := slices.Contains(file.WrittenTables, table.OID)
-	if after != nil && after.Facts.FileNode != table.Facts.FileNode {
-		if r.hasNewColumn(after) && !r.MayWrite {
-			r.RewrittenTables = append(r.RewrittenTables, table.Facts.Table)
-		} else {
-			isWritten = true
-		}
-	}
-	if isWritten && after != nil && r.onlyFillsNewColumns(file) {
+	isWritten = isWritten || (after != nil && after.Facts.FileNode != table.Facts.FileNode)
+	if isWritten && after != nil && r.hasNewColumn(after) && r.onlyFillsNewColumns(file) {
 		r.FilledTables = append(r.FilledTables, table.Facts.Table)
 		isWritten = false
 	}
@@ -177,7 +171,8 @@ func (r *Reverse) onlyFillsNewColumns(file File) bool {
 	}
 
 	mayFire := func(o *object) bool {
-		return o.Facts.EnableSQL != "" && o.Facts.FiresOnUpdate && slices.Contains(file.WrittenTables, o.Facts.TableOID)
+		isOfWrittenTable := o.Facts.EnableSQL != "" && slices.Contains(file.WrittenTables, o.Facts.TableOID)
+		return isOfWrittenTable && (o.Facts.FiresOnUpdate || file.Before[o.Parent] == nil)
 	}
 	return isFill && len(file.Before.list(mayFire))+len(file.After.list(mayFire)) == 0
 }

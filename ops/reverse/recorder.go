@@ -18,7 +18,10 @@ import (
 
 // After these attempts of a file, it runs without saving, so that the saving cannot be why it fails. The higher limit
 // is for a file that takes all locks of the saving anyway.
-const maxAttemptsWithAddedLocks, maxAttemptsWithEarlierLocks = 3, 8
+const (
+	maxAttemptsWithAddedLocks   = 3
+	maxAttemptsWithEarlierLocks = 8
+)
 
 // Recorder follows one file through the real run, as an apply.Observer. No failure of its own stops the file.
 type Recorder struct {

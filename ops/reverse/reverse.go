@@ -39,9 +39,8 @@ type Reverse struct {
 	Sequences []SavedSequence
 	Additions []Addition
 
-	// The file may write these tables without saving them. It fills their new columns, or rewrites them for one.
-	FilledTables, RewrittenTables []string
-	MayWrite                      bool // the transaction must show that the file has written nothing else
+	FilledTables []string // the file writes only their new columns, so they are not saved
+	MayWrite     bool     // the transaction must show that the file has written nothing else
 
 	ChangedKeys   []string          // of the objects that the file changes
 	AddedKeys     []string          // of the objects that the file creates, with their parts

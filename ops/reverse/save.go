@@ -142,16 +142,17 @@ func (s *saver) buildCopySQL() (statements []string) {
 	}
 
 	for i, t := range s.Tables {
-		columns := t.listCopiedColumns()
-		texts := joinMapped(columns, "", func(c SavedColumn) string { return ", " + buildTextSQL(c.Name) + " AS " + c.Name })
+		texts := joinMapped(t.listCopiedColumns(), "", func(c SavedColumn) string {
+			return ", " + buildTextSQL(c.Name) + " AS " + c.Name
+		})
 		const copySQL = "CREATE TEMPORARY TABLE %s ON COMMIT DROP AS SELECT t.xmin AS dbbot_version%s FROM ONLY %s t"
 		statements = append(statements, fmt.Sprintf(copySQL, buildCopyName(i), texts, t.Name))
 	}
 	return statements
 }
 
-func (t SavedTable) listCopiedColumns() []SavedColumn {
-	return ops.Filter(t.Columns, func(c SavedColumn) bool { return t.IsWritten || c.IsKey || c.NameAfter == "" })
+func (s SavedTable) listCopiedColumns() []SavedColumn {
+	return ops.Filter(s.Columns, func(c SavedColumn) bool { return s.IsWritten || c.IsKey || c.NameAfter == "" })
 }
 
 func buildCopyName(index int) string { return fmt.Sprint("pg_temp.dbbot_before_", index) }
@@ -199,9 +200,11 @@ func (s *saver) expectsWrites(before, now tableWrites) bool {
 		return true
 	}
 
-	hasSameFile := now.FileNode == before.FileNode || slices.Contains(s.RewrittenTables, before.Name)
-	hasSameValues := now.Updates == before.Updates || slices.Contains(s.FilledTables, before.Name)
-	return hasSameFile && hasSameValues && now.InsertsAndDeletes == before.InsertsAndDeletes
+	if slices.Contains(s.FilledTables, before.Name) {
+		return now.InsertsAndDeletes == before.InsertsAndDeletes
+	}
+	now.Name = before.Name // the file may have renamed it
+	return now == before
 }
 
 // buildComparisonSQL saves a deleted or inserted row whole. Of an updated row, it saves the columns that differ.
@@ -253,20 +256,21 @@ func buildObjectSQL(columns []SavedColumn, value func(SavedColumn) string) strin
 	return fmt.Sprintf("jsonb_object(ARRAY[%s]::text[], ARRAY[%s]::text[])", names, joinMapped(columns, ", ", value))
 }
 
-func (c SavedColumn) unquoteName() string {
-	if !strings.HasPrefix(c.Name, `"`) {
-		return c.Name
+func (s SavedColumn) unquoteName() string {
+	if !strings.HasPrefix(s.Name, `"`) {
+		return s.Name
 	}
-	return strings.ReplaceAll(c.Name[1:len(c.Name)-1], `""`, `"`)
+	return strings.ReplaceAll(s.Name[1:len(s.Name)-1], `""`, `"`)
 }
 
-func (c SavedColumn) buildFieldSQL() string { return ops.QuoteLiteral(c.unquoteName()) }
+func (s SavedColumn) buildFieldSQL() string { return ops.QuoteLiteral(s.unquoteName()) }
 
 // summarize reads what the undo table has. It needs no lock on the application's tables.
 func (s *saver) summarize(ctx context.Context, conn *pgx.Conn) error {
 	const summarySQL = `SELECT /* dbbot */ count(*) FILTER (WHERE was IS NULL), count(*) FILTER (WHERE became IS NULL),
 			count(*) FILTER (WHERE was IS NOT NULL AND became IS NOT NULL),
-			ARRAY(SELECT DISTINCT pg_catalog.jsonb_object_keys(was) FROM %[1]s WHERE relation = $1 AND became IS NOT NULL)
+			ARRAY(SELECT DISTINCT pg_catalog.jsonb_object_keys(was)
+				FROM %[1]s WHERE relation = $1 AND became IS NOT NULL)
 		FROM %[1]s WHERE relation = $1`
 
 	var batch pgx.Batch

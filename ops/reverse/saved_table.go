@@ -49,18 +49,18 @@ func (r *Reverse) ListTableKeys() []string {
 	return ops.Map(r.Tables, func(t SavedTable) string { return strings.ReplaceAll(t.Name, `"`, "") })
 }
 
-func (t SavedTable) isDropped() bool { return t.NameAfter == "" }
+func (s SavedTable) isDropped() bool { return s.NameAfter == "" }
 
-func (t SavedTable) listKey() []SavedColumn {
-	return ops.Filter(t.Columns, func(c SavedColumn) bool { return c.IsKey })
+func (s SavedTable) listKey() []SavedColumn {
+	return ops.Filter(s.Columns, func(c SavedColumn) bool { return c.IsKey })
 }
 
-func (t SavedTable) listDroppedColumns() []SavedColumn {
-	return ops.Filter(t.Columns, func(c SavedColumn) bool { return c.NameAfter == "" })
+func (s SavedTable) listDroppedColumns() []SavedColumn {
+	return ops.Filter(s.Columns, func(c SavedColumn) bool { return c.NameAfter == "" })
 }
 
-func (t SavedTable) listSurvivingColumns() []SavedColumn {
-	return ops.Filter(t.Columns, func(c SavedColumn) bool { return c.NameAfter != "" })
+func (s SavedTable) listSurvivingColumns() []SavedColumn {
+	return ops.Filter(s.Columns, func(c SavedColumn) bool { return c.NameAfter != "" })
 }
 
 // addTable plans to save a table of file.Before.

@@ -2,6 +2,7 @@ package reverse_test
 
 import (
 	"cmp"
+	_ "embed"
 	"fmt"
 	"log/slog"
 	"net/url"
@@ -30,46 +31,12 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(clustertest.Run(m)) }
 
-// shopSQL gives new objects the default privileges that Supabase used to give them.
-const shopSQL = `
-ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT ALL ON TABLES TO visitor;
-ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT ALL ON FUNCTIONS TO visitor;
-CREATE TYPE state AS ENUM ('open', 'paid');
-CREATE TABLE customers (
-	id serial PRIMARY KEY, email text NOT NULL UNIQUE, "Nick Name" text, is_blocked boolean NOT NULL DEFAULT false,
-	tags text[], edited int NOT NULL DEFAULT 0);
-CREATE TABLE orders (
-	id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, customer_id int NOT NULL REFERENCES customers ON DELETE CASCADE,
-	total numeric(8, 2) NOT NULL CHECK (total >= 0), state state NOT NULL DEFAULT 'open', details json, weight float8,
-	placed_at timestamptz NOT NULL DEFAULT '2026-01-01 10:00+01', doubled numeric GENERATED ALWAYS AS (total * 2) STORED);
-CREATE TABLE notes (
-	id serial PRIMARY KEY, customer_id int REFERENCES customers ON DELETE CASCADE, body text,
-	reply_to int REFERENCES notes ON DELETE CASCADE);
-CREATE TABLE events (name text);
-CREATE INDEX open_orders ON orders (customer_id) WHERE state = 'open';
-CREATE VIEW paid WITH (security_invoker) AS SELECT id, total FROM orders WHERE state = 'paid';
-CREATE FUNCTION count_edit() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN NEW.edited := OLD.edited + 1; RETURN NEW; END $$;
-CREATE TRIGGER count_edit BEFORE UPDATE ON customers FOR EACH ROW EXECUTE FUNCTION count_edit();
-CREATE FUNCTION is_staff(who int) RETURNS boolean LANGUAGE sql SECURITY DEFINER AS 'SELECT who < 3';
-REVOKE ALL ON FUNCTION is_staff FROM PUBLIC, visitor;
-ALTER TABLE notes ENABLE ROW LEVEL SECURITY;
-CREATE POLICY staff ON notes TO visitor USING (is_staff(customer_id));
-REVOKE ALL ON notes, paid FROM visitor;
-GRANT SELECT (id, body) ON notes TO visitor;
-COMMENT ON TABLE notes IS 'What the staff knows';
-COMMENT ON VIEW paid IS 'For the report';
-COMMENT ON COLUMN customers."Nick Name" IS 'It''s optional';
-
-INSERT INTO customers (email, "Nick Name", is_blocked, tags)
-	SELECT n || '@example.com', nullif('n' || n, 'n3'), n % 4 = 0, ARRAY['a', NULL, 'b,"c'] FROM generate_series(1, 20) n;
-INSERT INTO orders (customer_id, total, state, details, weight)
-	SELECT 1 + n % 20, n * 1.25, (ARRAY['open', 'paid'])[1 + n % 2]::state, '{"a":  1}', n / 7.0 FROM generate_series(1, 60) n;
-INSERT INTO notes (customer_id, body, reply_to) SELECT n, 'note ' || n, nullif(n - 1, 0) FROM generate_series(1, 5) n;
-INSERT INTO events VALUES ('a'), ('a'), (NULL);`
+//go:embed testdata/shop.sql
+var shopSQL string
 
 // shop is a database whose owner is no superuser, and a twin that gets the application's writes but no migration.
 type shop struct {
-	t            *testing.T
+	t            testing.TB
 	url, twinURL string
 	visitor      string
 	folder       migrate.Folder
@@ -80,18 +47,18 @@ type shop struct {
 	upSteps   []migrate.Step
 }
 
-func newShop(t *testing.T, moreSQL string) *shop {
+func newShop(t testing.TB, moreSQL string) *shop {
 	t.Helper()
-	const tool = migrate.GolangMigrate
 	superuserURL := clustertest.NewDatabase(t)
 	owner, ownerURL := clustertest.NewRole(t, superuserURL, "owner", "CREATEDB")
-	s := &shop{t: t, folder: migrate.Folder{Tool: tool, Dir: t.TempDir()}}
+	s := &shop{t: t, folder: migrate.Folder{Tool: migrate.GolangMigrate, Dir: t.TempDir()}}
 	s.visitor, _ = clustertest.NewRole(t, superuserURL, "visitor", "")
 
 	fill := func(superuserURL string) string {
 		address, err := url.Parse(superuserURL)
 		testkit.FailOnError(t, err)
-		clustertest.Exec(t, superuserURL, "ALTER DATABASE "+address.Path[1:]+" OWNER TO "+owner, "ALTER SCHEMA public OWNER TO "+owner)
+		clustertest.Exec(t, superuserURL,
+			"ALTER DATABASE "+address.Path[1:]+" OWNER TO "+owner, "ALTER SCHEMA public OWNER TO "+owner)
 
 		own, err := url.Parse(ownerURL)
 		testkit.FailOnError(t, err)
@@ -101,19 +68,24 @@ func newShop(t *testing.T, moreSQL string) *shop {
 	}
 	s.url = fill(superuserURL)
 	s.twinURL = fill(clustertest.NewDatabase(t))
+	s.startService(s.url)
+	return s
+}
 
+func (s *shop) startService(databaseURL string) {
+	t := s.t
 	rehearser := rehearse.New(slog.New(slog.NewTextHandler(t.Output(), nil)))
 	t.Cleanup(rehearser.Close)
-	database := migrator.Database{URL: ops.Secret(s.url), Tool: tool}
+	database := migrator.Database{URL: ops.Secret(databaseURL), Tool: s.folder.Tool}
 	database.Rehearsal = &rehearse.Options{
 		Alias:             "shop",
 		URL:               database.URL,
-		Tool:              tool,
+		Tool:              s.folder.Tool,
 		CopiesSmallTables: true,
 		Room:              dbserver.LiveSpace{},
 	}
-	s.service = migrator.New(map[string]migrator.Database{"shop": database}, rehearser, func(approval.Request, *apply.Blocker) {})
-	return s
+	ignoreBlocker := func(approval.Request, *apply.Blocker) {}
+	s.service = migrator.New(map[string]migrator.Database{"shop": database}, rehearser, ignoreBlocker)
 }
 
 func (s *shop) nameRoles(sql string) string { return strings.ReplaceAll(sql, "visitor", s.visitor) }

@@ -14,8 +14,8 @@ import (
 	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
-// countTimeout limits each count, because people wait for an undo during an outage.
-const countTimeout = "5s"
+// countTimeoutSQL limits each count, because people wait for an undo during an outage.
+const countTimeoutSQL = "SET LOCAL statement_timeout = '5s'"
 
 // Since says what the application has written since some files ran.
 type Since struct {
@@ -48,7 +48,7 @@ func ReadSince(history toolhistory.TableName, reverses []*Reverse) func(context.
 		ids := joinMapped(reverses, ", ", func(r *Reverse) string { return ops.QuoteLiteral(r.TransactionID) })
 		c := &counter{tx: tx, isLaterSQL: "t.xmin::text NOT IN (" + ids + ")"}
 		settingsSQL := connect.TransactionSettingsSQL(textSettings)
-		if err := connect.ExecScript(ctx, tx, settingsSQL, "SET LOCAL statement_timeout = '"+countTimeout+"'"); err != nil {
+		if err := connect.ExecScript(ctx, tx, settingsSQL, countTimeoutSQL); err != nil {
 			return Since{}, err
 		}
 
@@ -77,7 +77,8 @@ func checkUnchanged(ctx context.Context, tx *pgx.Conn, history toolhistory.Table
 
 	for _, r := range ops.Filter(reverses, func(r *Reverse) bool { return r.UndoTable != "" }) {
 		var exists bool
-		if err := tx.QueryRow(ctx, "SELECT pg_catalog.to_regclass($1) IS NOT NULL", r.UndoTable).Scan(&exists); err != nil {
+		err := tx.QueryRow(ctx, "SELECT pg_catalog.to_regclass($1) IS NOT NULL", r.UndoTable).Scan(&exists)
+		if err != nil {
 			return err
 		}
 		if !exists {
@@ -217,7 +218,8 @@ func (c *counter) buildIsUsedSQL(t SavedTable) string {
 // countOrphans omits the references to tables that return with the same reverse.
 func (c *counter) countOrphans(ctx context.Context, r *Reverse, t SavedTable) {
 	for _, key := range t.listReturningKeys() {
-		if slices.ContainsFunc(r.Tables, func(t SavedTable) bool { return t.Name == key.ReferencedTable && t.isDropped() }) {
+		isDroppedParent := func(t SavedTable) bool { return t.Name == key.ReferencedTable && t.isDropped() }
+		if slices.ContainsFunc(r.Tables, isDroppedParent) {
 			continue
 		}
 
@@ -228,7 +230,8 @@ func (c *counter) countOrphans(ctx context.Context, r *Reverse, t SavedTable) {
 			matches = append(matches, "p."+key.ReferencedColumns[i]+" = "+column.buildValueSQL("was"))
 		}
 		found := Count{Table: describeName(t.Name), IsDeleted: key.OnDelete == onDeleteCascade}
-		c.count(ctx, &c.since.Orphans, found, fmt.Sprintf("%s k WHERE %s AND %s AND NOT EXISTS (SELECT FROM %s p WHERE %s)",
+		const orphansSQL = "%s k WHERE %s AND %s AND NOT EXISTS (SELECT FROM %s p WHERE %s)"
+		c.count(ctx, &c.since.Orphans, found, fmt.Sprintf(orphansSQL,
 			r.UndoTable, t.buildIsSavedSQL(), strings.Join(conditions, " AND "), key.ReferencedTable,
 			strings.Join(matches, " AND ")))
 	}

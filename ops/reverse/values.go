@@ -20,8 +20,8 @@ type Choices struct {
 }
 
 // Label names a column as people type it, such as orders.note.
-func (t SavedTable) Label(c SavedColumn) string {
-	return strings.ReplaceAll(strings.TrimPrefix(t.Name, "public.")+"."+c.Name, `"`, "")
+func (s SavedTable) Label(c SavedColumn) string {
+	return strings.ReplaceAll(strings.TrimPrefix(s.Name, "public.")+"."+c.Name, `"`, "")
 }
 
 // FormatSQL returns the whole reverse of a file that has run.
@@ -80,19 +80,21 @@ func (r *Reverse) listRowStatements(choices Choices) []string {
 }
 
 // buildValueSQL converts a saved text back. field is key, was or became.
-func (c SavedColumn) buildValueSQL(field string) string {
-	return fmt.Sprintf("(k.%s ->> %s)::%s", field, c.buildFieldSQL(), c.Type)
+func (s SavedColumn) buildValueSQL(field string) string {
+	return fmt.Sprintf("(k.%s ->> %s)::%s", field, s.buildFieldSQL(), s.Type)
 }
 
 // buildIsUntouchedSQL compares texts, because some types have no equality. Both sides use the session's formats.
-func (c SavedColumn) buildIsUntouchedSQL() string {
-	return fmt.Sprintf(`t.%s::text COLLATE "C" IS NOT DISTINCT FROM %s::text`, c.Name, c.buildValueSQL("became"))
+func (s SavedColumn) buildIsUntouchedSQL() string {
+	return fmt.Sprintf(`t.%s::text COLLATE "C" IS NOT DISTINCT FROM %s::text`, s.Name, s.buildValueSQL("became"))
 }
 
-func (t SavedTable) buildIsSavedSQL() string { return "k.relation = " + ops.QuoteLiteral(t.Name) }
+func (s SavedTable) buildIsSavedSQL() string { return "k.relation = " + ops.QuoteLiteral(s.Name) }
 
-func (t SavedTable) buildHasKeySQL() string {
-	return joinMapped(t.listKey(), " AND ", func(c SavedColumn) string { return "t." + c.Name + " = " + c.buildValueSQL("key") })
+func (s SavedTable) buildHasKeySQL() string {
+	return joinMapped(s.listKey(), " AND ", func(c SavedColumn) string {
+		return "t." + c.Name + " = " + c.buildValueSQL("key")
+	})
 }
 
 // buildRemovalSQL keeps a row that was edited, or to which another row refers.
@@ -117,7 +119,8 @@ func (r *Reverse) buildRemovalSQL(t SavedTable) string {
 		conditions = append(conditions, "NOT EXISTS (SELECT FROM "+key.Table+" c WHERE "+match+")")
 	}
 
-	sql := fmt.Sprintf("DELETE FROM ONLY %s t USING %s k\nWHERE %s", t.Name, r.UndoTable, strings.Join(conditions, "\n  AND "))
+	const deleteSQL = "DELETE FROM ONLY %s t USING %s k\nWHERE %s"
+	sql := fmt.Sprintf(deleteSQL, t.Name, r.UndoTable, strings.Join(conditions, "\n  AND "))
 	if refersToItself {
 		return buildLoopSQL(sql)
 	}
@@ -154,16 +157,23 @@ func (r *Reverse) buildInsertSQL(t SavedTable) string {
 }
 
 func (r *Reverse) buildUpdateSQL(t SavedTable) string {
-	columns := ops.Filter(t.Columns, func(c SavedColumn) bool { return slices.Contains(t.UpdatedColumns, c.unquoteName()) })
-	assignments := joinMapped(columns, ",\n", func(c SavedColumn) string {
+	const assignmentSQL = `  %s = CASE WHEN NOT k.was ? %s THEN t.%[1]s
+    WHEN %[3]s
+    THEN %[4]s ELSE t.%[1]s END`
+	const updateSQL = `UPDATE ONLY %s t SET
+%s
+FROM %s k
+WHERE %s AND k.was IS NOT NULL AND k.became IS NOT NULL
+  AND %s`
+
+	isUpdated := func(c SavedColumn) bool { return slices.Contains(t.UpdatedColumns, c.unquoteName()) }
+	assignments := joinMapped(ops.Filter(t.Columns, isUpdated), ",\n", func(c SavedColumn) string {
 		if c.NameAfter == "" {
 			return "  " + c.Name + " = " + c.buildValueSQL("was")
 		}
-		return fmt.Sprintf("  %s = CASE WHEN NOT k.was ? %s THEN t.%[1]s\n    WHEN %[3]s\n    THEN %[4]s ELSE t.%[1]s END",
-			c.Name, c.buildFieldSQL(), c.buildIsUntouchedSQL(), c.buildValueSQL("was"))
+		return fmt.Sprintf(assignmentSQL, c.Name, c.buildFieldSQL(), c.buildIsUntouchedSQL(), c.buildValueSQL("was"))
 	})
-	return fmt.Sprintf("UPDATE ONLY %s t SET\n%s\nFROM %s k\nWHERE %s AND k.was IS NOT NULL AND k.became IS NOT NULL\n  AND %s",
-		t.Name, assignments, r.UndoTable, t.buildIsSavedSQL(), t.buildHasKeySQL())
+	return fmt.Sprintf(updateSQL, t.Name, assignments, r.UndoTable, t.buildIsSavedSQL(), t.buildHasKeySQL())
 }
 
 // listNewRowUpdates gives a dropped column its default in the rows that are newer than the file, or the chosen value.
@@ -180,27 +190,32 @@ func (r *Reverse) listNewRowUpdates(t SavedTable, values map[string]string) []st
 		return nil
 	}
 
-	const updateSQL = "UPDATE ONLY %s t SET %s\nWHERE NOT EXISTS (SELECT FROM %s k WHERE %s AND k.was IS NOT NULL AND %s)"
+	const updateSQL = `UPDATE ONLY %s t SET %s
+WHERE NOT EXISTS (SELECT FROM %s k
+  WHERE %s AND k.was IS NOT NULL AND %s)`
 	return []string{fmt.Sprintf(updateSQL,
 		t.Name, strings.Join(assignments, ", "), r.UndoTable, t.buildIsSavedSQL(), t.buildHasKeySQL())}
 }
 
 // The values of ForeignKey.OnDelete that change the referring row.
-const onDeleteCascade, onDeleteSetNull = "c", "n"
+const (
+	onDeleteCascade = "c"
+	onDeleteSetNull = "n"
+)
 
 // listReturningKeys returns the foreign keys that were dropped with their columns, and that would have followed a
 // deletion. It omits those that would delete a surviving row.
-func (t SavedTable) listReturningKeys() []ForeignKey {
-	dropped := ops.Map(t.listDroppedColumns(), func(c SavedColumn) string { return c.Name })
-	keys := ops.Filter(t.ForeignKeys, func(key ForeignKey) bool {
+func (s SavedTable) listReturningKeys() []ForeignKey {
+	dropped := ops.Map(s.listDroppedColumns(), func(c SavedColumn) string { return c.Name })
+	keys := ops.Filter(s.ForeignKeys, func(key ForeignKey) bool {
 		survives := slices.ContainsFunc(key.Columns, func(name string) bool { return !slices.Contains(dropped, name) })
-		hasAction := key.OnDelete == onDeleteSetNull || (key.OnDelete == onDeleteCascade && t.isDropped())
-		return key.Table == t.Name && key.ReferencedTable != "" && !survives && hasAction
+		hasAction := key.OnDelete == onDeleteSetNull || (key.OnDelete == onDeleteCascade && s.isDropped())
+		return key.Table == s.Name && key.ReferencedTable != "" && !survives && hasAction
 	})
 
 	// The references to other tables come first, because their deletions affect those within the table.
-	toOthers := ops.Filter(keys, func(key ForeignKey) bool { return key.ReferencedTable != t.Name })
-	return append(toOthers, ops.Filter(keys, func(key ForeignKey) bool { return key.ReferencedTable == t.Name })...)
+	toOthers := ops.Filter(keys, func(key ForeignKey) bool { return key.ReferencedTable != s.Name })
+	return append(toOthers, ops.Filter(keys, func(key ForeignKey) bool { return key.ReferencedTable == s.Name })...)
 }
 
 func (f ForeignKey) buildActionSQL() string {

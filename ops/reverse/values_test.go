@@ -72,7 +72,8 @@ func TestLaterWritesStayAndAreCounted(t *testing.T) {
 			name: "an inserted row that is in use stays",
 			sql:  "INSERT INTO customers (id, email) VALUES (50, 'a'), (51, 'b')",
 			live: "INSERT INTO orders (customer_id, total) VALUES (50, 1)",
-			twin: "INSERT INTO customers (id, email) VALUES (50, 'a'); INSERT INTO orders (customer_id, total) VALUES (50, 1)",
+			twin: `INSERT INTO customers (id, email) VALUES (50, 'a');
+				INSERT INTO orders (customer_id, total) VALUES (50, 1)`,
 			want: "kept 1 customers",
 		},
 		{

@@ -41,36 +41,36 @@ func (r RestoreCommand) newLiveTarget(p *terminal.Process, typedName string) (*l
 
 // findNamesake returns the database that has the typed name in the configuration file, or the zero value. Without a
 // file, dbbot has chosen the name itself.
-func (t *liveTarget) findNamesake() config.Database {
-	if t.config.Path == "" {
+func (l *liveTarget) findNamesake() config.Database {
+	if l.config.Path == "" {
 		return config.Database{}
 	}
-	return t.config.Database(t.typedName)
+	return l.config.Database(l.typedName)
 }
 
 // applyConfiguredName gives source the server and login of the configured database, if the typed name means that one.
 // meansServer says whether the name means something on one of the servers, which are source's own.
-func (t *liveTarget) applyConfiguredName(
+func (l *liveTarget) applyConfiguredName(
 	ctx context.Context, source *service.Database, servers []ops.Secret, meansServer func(dbserver.NameUse) bool,
 ) error {
-	namesake := t.findNamesake()
-	if t.isServerNamed || namesake.Name == "" {
+	namesake := l.findNamesake()
+	if l.isServerNamed || namesake.Name == "" {
 		return nil
 	}
 
-	wanted := services.BackupDatabaseAtProvider(t.config, namesake)
+	wanted := services.BackupDatabaseAtProvider(l.config, namesake)
 	for _, url := range servers {
-		use, err := readNameUse(ctx, url, t.typedName)
+		use, err := readNameUse(ctx, url, l.typedName)
 		if err != nil && (namesake.Name == source.Name || namesake.Target().IsProduction()) {
 			return err // a script may mean a database of that server
 		}
 		if err != nil {
-			t.doubt = "dbbot could not check whether the server of " + ops.PrintableName(source.Name) +
-				" also has a database " + ops.PrintableName(t.typedName) + "."
+			l.doubt = "dbbot could not check whether the server of " + ops.PrintableName(source.Name) +
+				" also has a database " + ops.PrintableName(l.typedName) + "."
 			continue
 		}
 
-		needsOwnLogin := use.Exists && !use.IsOwner && wanted.HasName(t.typedName) && wanted.IsOnServer(ctx, url)
+		needsOwnLogin := use.Exists && !use.IsOwner && wanted.HasName(l.typedName) && wanted.IsOnServer(ctx, url)
 		if meansServer(use) && !needsOwnLogin {
 			return nil
 		}
@@ -80,8 +80,8 @@ func (t *liveTarget) applyConfiguredName(
 	if err != nil {
 		return err
 	}
-	t.name = name
-	t.configured = namesake
+	l.name = name
+	l.configured = namesake
 	source.RestoreURL = url
 	source.ReplaceURL = ""
 	source.IsRestoreServerNamed = true
@@ -91,14 +91,14 @@ func (t *liveTarget) applyConfiguredName(
 }
 
 // applyToReplacement is applyConfiguredName for over, which uses migrate_url only for the backup's own database.
-func (t *liveTarget) applyToReplacement(ctx context.Context, source *service.Database) error {
+func (l *liveTarget) applyToReplacement(ctx context.Context, source *service.Database) error {
 	searched := *source
-	if !source.HasName(t.typedName) {
+	if !source.HasName(l.typedName) {
 		searched.ReplaceURL = ""
 	}
 
 	exists := func(use dbserver.NameUse) bool { return use.Exists }
-	return t.applyConfiguredName(ctx, source, listRestoreServers(searched), exists)
+	return l.applyConfiguredName(ctx, source, listRestoreServers(searched), exists)
 }
 
 func listRestoreServers(d service.Database) []ops.Secret {
@@ -112,62 +112,62 @@ func readNameUse(ctx context.Context, url ops.Secret, name string) (dbserver.Nam
 }
 
 // identify finds the target in the configuration. If several entries lead to it, the one with preferredName wins.
-func (t *liveTarget) identify(ctx context.Context, server ops.Secret, preferredName string) {
-	if t.configured.Name != "" {
+func (l *liveTarget) identify(ctx context.Context, server ops.Secret, preferredName string) {
+	if l.configured.Name != "" {
 		return
 	}
 
-	matches := ops.MapParallel(t.config.Databases, func(d config.Database) bool {
+	matches := ops.MapParallel(l.config.Databases, func(d config.Database) bool {
 		candidate := services.BackupDatabase(d)
-		return candidate.HasName(t.name) && candidate.IsOnServer(ctx, server)
+		return candidate.HasName(l.name) && candidate.IsOnServer(ctx, server)
 	})
-	for i, d := range t.config.Databases {
-		isBetter := t.configured.Name == "" || d.Name == preferredName
+	for i, d := range l.config.Databases {
+		isBetter := l.configured.Name == "" || d.Name == preferredName
 		if matches[i] && isBetter {
-			t.configured = d
+			l.configured = d
 		}
 	}
 }
 
 // listOtherMeanings returns the configured databases, apart from the target, that have the typed name in the
 // configuration or on their server.
-func (t *liveTarget) listOtherMeanings() []config.Database {
-	if t.config.Path == "" {
+func (l *liveTarget) listOtherMeanings() []config.Database {
+	if l.config.Path == "" {
 		return nil
 	}
-	return ops.Filter(t.config.Databases, func(d config.Database) bool {
-		hasName := d.Name == t.typedName || services.BackupDatabase(d).HasName(t.typedName)
-		return hasName && d.Name != t.configured.Name
+	return ops.Filter(l.config.Databases, func(d config.Database) bool {
+		hasName := d.Name == l.typedName || services.BackupDatabase(d).HasName(l.typedName)
+		return hasName && d.Name != l.configured.Name
 	})
 }
 
 // describe returns "shop (production)". For a database outside the configuration, it says so.
-func (t *liveTarget) describe() string {
-	if t.configured.Name == "" {
-		return ops.PrintableName(t.name) + " (unknown environment)"
+func (l *liveTarget) describe() string {
+	if l.configured.Name == "" {
+		return ops.PrintableName(l.name) + " (unknown environment)"
 	}
-	return describeDatabase(t.configured.Name, t.configured.Environment)
+	return describeDatabase(l.configured.Name, l.configured.Environment)
 }
 
 // formatHeading returns the first lines of a preview: what changes, and what else the name could mean.
-func (t *liveTarget) formatHeading(action string) []string {
-	lines := []string{action + " " + t.describe() + "."}
-	if t.doubt != "" {
-		lines = append(lines, "WARNING: "+t.doubt)
+func (l *liveTarget) formatHeading(action string) []string {
+	lines := []string{action + " " + l.describe() + "."}
+	if l.doubt != "" {
+		lines = append(lines, "WARNING: "+l.doubt)
 	}
-	for _, other := range t.listOtherMeanings() {
-		lines = append(lines, "WARNING: "+t.describeOtherMeaning(other))
+	for _, other := range l.listOtherMeanings() {
+		lines = append(lines, "WARNING: "+l.describeOtherMeaning(other))
 	}
 	return lines
 }
 
-func (t *liveTarget) describeOtherMeaning(other config.Database) string {
-	name := ops.PrintableName(t.typedName)
+func (l *liveTarget) describeOtherMeaning(other config.Database) string {
+	name := ops.PrintableName(l.typedName)
 	text := name + " could also mean " + describeDatabase(other.Name, other.Environment) + ", which does not change."
 	switch {
-	case t.isServerNamed:
+	case l.isServerNamed:
 		return text + " --server or DBBOT_SERVER_URL has chosen the server."
-	case other.Name == t.typedName:
+	case other.Name == l.typedName:
 		return text + " To choose that one, name its server in DBBOT_SERVER_URL, and write its name on that server."
 	}
 	return text + " To choose that one, write " + ops.PrintableName(other.Name) + " instead of " + name + "."
@@ -175,31 +175,31 @@ func (t *liveTarget) describeOtherMeaning(other config.Database) string {
 
 // checkIsNoOtherServersName refuses the name that a configured database has on another server than the target's. The
 // usual advice for a missing database would create it on the wrong server.
-func (t *liveTarget) checkIsNoOtherServersName(ctx context.Context, server ops.Secret) error {
-	others := t.listOtherMeanings()
-	if t.isServerNamed || t.configured.Name != "" || len(others) == 0 {
+func (l *liveTarget) checkIsNoOtherServersName(ctx context.Context, server ops.Secret) error {
+	others := l.listOtherMeanings()
+	if l.isServerNamed || l.configured.Name != "" || len(others) == 0 {
 		return nil
 	}
 
-	use, err := readNameUse(ctx, server, t.name)
+	use, err := readNameUse(ctx, server, l.name)
 	if err != nil || use.Exists {
 		return err
 	}
 	names := ops.Map(others, func(d config.Database) string { return d.Name })
 	return &ops.Error{
-		Message: "The server of the backup's database has no database " + ops.PrintableName(t.name) + ".",
+		Message: "The server of the backup's database has no database " + ops.PrintableName(l.name) + ".",
 		Hint:    "After over, write the configured name: " + ops.JoinNames(names, len(names)) + ".",
 	}
 }
 
 // suggestOwnLogin adds a way out to a refusal, if the target has a login of its own that the typed name does not use.
-func (t *liveTarget) suggestOwnLogin(refusal error, sourceName string) error {
-	isOtherDatabase := t.configured.Name != "" && t.configured.Name != sourceName
-	if t.isServerNamed || !isOtherDatabase || t.configured.Name == t.typedName {
+func (l *liveTarget) suggestOwnLogin(refusal error, sourceName string) error {
+	isOtherDatabase := l.configured.Name != "" && l.configured.Name != sourceName
+	if l.isServerNamed || !isOtherDatabase || l.configured.Name == l.typedName {
 		return refusal
 	}
 
-	name := ops.PrintableName(t.configured.Name)
+	name := ops.PrintableName(l.configured.Name)
 	return &ops.Error{
 		Message: ops.ErrorMessage(refusal, ""),
 		Hint:    "Nothing was changed. To use the login of " + name + ", write: over " + name,

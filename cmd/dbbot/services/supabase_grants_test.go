@@ -31,12 +31,14 @@ var grantChanges = []struct{ name, sql, use string }{
 	{"no grant for the server", newTableSQL, "service_role: TABLE links"},
 	{"policy", newTableSQL + ownPolicySQL + "GRANT ALL ON links TO service_role", "authenticated ana: TABLE links"},
 	{
-		"policy with grant", newTableSQL + ownPolicySQL + "GRANT SELECT ON links TO authenticated",
+		"policy with grant",
+		newTableSQL + ownPolicySQL + "GRANT SELECT ON links TO authenticated",
 		"authenticated ana: TABLE links",
 	},
 	{"view", "CREATE VIEW v WITH (security_invoker) AS TABLE notes", "authenticated ana: TABLE v"},
 	{
-		"recreated view", "DROP VIEW own_notes; CREATE VIEW own_notes WITH (security_invoker) AS TABLE notes",
+		"recreated view",
+		"DROP VIEW own_notes; CREATE VIEW own_notes WITH (security_invoker) AS TABLE notes",
 		"authenticated ana: TABLE own_notes",
 	},
 	{"private schema", "CREATE SCHEMA private; CREATE TABLE private.jobs ()", "postgres: TABLE private.jobs"},

@@ -50,7 +50,8 @@ func (d Database) findLiveTarget(
 	if restoreErr == nil && !live.isOnSameServer(restoreServer) && d.ReplaceURL != "" {
 		owner, ownerErr := readRunningDatabase(ctx, d.ReplaceURL)
 		if ownerErr != nil || !owner.isOnSameServer(restoreServer) { // url may lead to a replica
-			target.URL, setting = d.ReplaceURL, "migrate_url"
+			target.URL = d.ReplaceURL
+			setting = "migrate_url"
 			restoreServer, restoreErr = owner, ownerErr
 		}
 	}

@@ -80,7 +80,9 @@ func (r *run) retryWhileLocked(ctx context.Context, p PreparedStep, statement in
 		}
 
 		// An early lock blocks its table during all the work. After long work, only a circular wait justifies that.
-		if order != nil && (conflict.IsCircular || took < r.lockTimeout) {
+		// The lock of the observer's saving never becomes one, because the file can go on without the saving.
+		isOfSaving := p.Observer != nil && conflict.Mode == "ExclusiveLock"
+		if order != nil && !isOfSaving && (conflict.IsCircular || took < r.lockTimeout) {
 			r.learnFromConflict(ctx, order, conflict)
 		}
 

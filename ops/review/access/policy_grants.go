@@ -146,7 +146,8 @@ func (r *review) isWithheldOnPurpose(o changedObject, p schema.Policy, g schema.
 
 // describeNeededGrants words the needs of one role.
 func (r *review) describeNeededGrants(o changedObject, needed []neededGrant) Finding {
-	role, table := needed[0].Role, schema.DisplayName(o.Key)
+	role := needed[0].Role
+	table := schema.DisplayName(o.Key)
 	privileges := ops.Filter(schema.RowPrivileges, func(privilege string) bool {
 		return slices.ContainsFunc(needed, func(n neededGrant) bool { return n.Right == privilege })
 	})

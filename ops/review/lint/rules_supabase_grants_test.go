@@ -53,7 +53,8 @@ func TestOnlyPoliciesLeadToAdviceOfGrant(t *testing.T) {
 		{"granted by a block", own + "DO $$ BEGIN EXECUTE format('GRANT ALL ON %I TO authenticated', 't'); END $$", ""},
 		{"only some writes", own + "GRANT SELECT, UPDATE (body) ON t TO authenticated", "note"},
 		{
-			"no writes", own + "GRANT SELECT ON t TO authenticated",
+			"no writes",
+			own + "GRANT SELECT ON t TO authenticated",
 			"warning GRANT INSERT, UPDATE, DELETE ON t TO authenticated;",
 		},
 		{"revoked", own + "REVOKE ALL ON t FROM authenticated", "note"},
@@ -63,11 +64,13 @@ func TestOnlyPoliciesLeadToAdviceOfGrant(t *testing.T) {
 		{"for visitors", createWithPolicies("FOR SELECT TO anon USING (true)"), "warning GRANT SELECT ON t TO anon;"},
 		{"list without TO", createWithPolicies("FOR SELECT USING (true)"), "note, " + warnsOfSelect},
 		{
-			"form", createProtected("t", "email text", "FOR INSERT TO anon WITH CHECK (true)"),
+			"form",
+			createProtected("t", "email text", "FOR INSERT TO anon WITH CHECK (true)"),
 			"warning GRANT INSERT ON t TO anon;",
 		},
 		{
-			"no row security", "CREATE TABLE t (user_id uuid); CREATE POLICY p ON t FOR SELECT " + ownRows,
+			"no row security",
+			"CREATE TABLE t (user_id uuid); CREATE POLICY p ON t FOR SELECT " + ownRows,
 			"warning ALTER TABLE t ENABLE ROW LEVEL SECURITY; GRANT SELECT ON t TO authenticated;",
 		},
 
@@ -78,7 +81,8 @@ func TestOnlyPoliciesLeadToAdviceOfGrant(t *testing.T) {
 		{"restrictive", createWithPolicies("AS RESTRICTIVE TO authenticated "+ownRows) + grantServer, ""},
 		{"asks for the server", createWithPolicies("USING (auth.jwt() ->> 'role' = 'service_role')") + grantServer, ""},
 		{
-			"server forgotten", createWithPolicies("FOR SELECT USING (auth.role() = 'service_role')"),
+			"server forgotten",
+			createWithPolicies("FOR SELECT USING (auth.role() = 'service_role')"),
 			"warning GRANT SELECT ON t TO service_role;",
 		},
 	} {

@@ -46,41 +46,42 @@ func (r *rehearsalRun) newFileObserver() *fileObserver {
 	o := &fileObserver{history: r.real.history, first: first, files: make([]reverse.File, len(r.steps))}
 	if oldest := len(r.steps) - reverse.MaxFiles; first < oldest {
 		o.first = oldest
-		o.addObstacle(oldest-1, "dbbot prepares a reverse only for the last "+ops.FormatCount(reverse.MaxFiles, "file")+" of a run.")
+		files := ops.FormatCount(reverse.MaxFiles, "file")
+		o.addObstacle(oldest-1, "dbbot prepares a reverse only for the last "+files+" of a run.")
 	}
 	return o
 }
 
-func (o *fileObserver) addObstacle(step int, reason string) {
-	o.obstacle = o.obstacle.WithObstacle(step, reason)
+func (f *fileObserver) addObstacle(step int, reason string) {
+	f.obstacle = f.obstacle.WithObstacle(step, reason)
 }
 
 // readBeforeStep reads the copy in a clean session. The index after the last step reads the final state.
-func (o *fileObserver) readBeforeStep(ctx context.Context, conn *pgx.Conn, step int, usesStandIn bool) {
-	if o == nil || step < o.first {
+func (f *fileObserver) readBeforeStep(ctx context.Context, conn *pgx.Conn, step int, usesStandIn bool) {
+	if f == nil || step < f.first {
 		return
 	}
 	if usesStandIn {
-		o.addObstacle(step, actsOutsideReason)
+		f.addObstacle(step, actsOutsideReason)
 	}
 
-	reading, err := reverse.Read(ctx, conn, o.history)
+	reading, err := reverse.Read(ctx, conn, f.history)
 	if err != nil {
-		o.addObstacle(min(step, len(o.files)-1), "dbbot could not read the objects of the rehearsal's copy.")
+		f.addObstacle(min(step, len(f.files)-1), "dbbot could not read the objects of the rehearsal's copy.")
 	}
-	if o.current != nil {
-		reading.ShareObjectsOf(o.current.Before)
-		o.current.After = reading
+	if f.current != nil {
+		reading.ShareObjectsOf(f.current.Before)
+		f.current.After = reading
 	}
-	if step < len(o.files) {
-		o.current = &o.files[step]
-		o.current.Before = reading
+	if step < len(f.files) {
+		f.current = &f.files[step]
+		f.current.Before = reading
 	}
 }
 
 // queueLocks notes the locks of a transaction before its commit.
-func (o *fileObserver) queueLocks(batch *pgx.Batch) {
-	if o == nil || o.current == nil {
+func (f *fileObserver) queueLocks(batch *pgx.Batch) {
+	if f == nil || f.current == nil {
 		return
 	}
 
@@ -92,8 +93,8 @@ func (o *fileObserver) queueLocks(batch *pgx.Batch) {
 			return err
 		})
 	}
-	collectLocks("RowExclusiveLock", &o.current.WrittenTables)
-	collectLocks("AccessExclusiveLock", &o.current.ExclusiveTables)
+	collectLocks("RowExclusiveLock", &f.current.WrittenTables)
+	collectLocks("AccessExclusiveLock", &f.current.ExclusiveTables)
 }
 
 // prepareReverses changes the copy back, file by file. All files must have passed.

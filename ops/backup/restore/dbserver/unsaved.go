@@ -98,19 +98,19 @@ func sortReferencedFirst(tables []liveTable) (sorted []liveTable) {
 }
 
 // formatCopyCommand names the columns on both sides, because their order can differ.
-func (t liveTable) formatCopyCommand(retained restore.RetainedDatabase) string {
-	source := t.QuotedName + " (" + t.Columns + ")"
-	if t.IsPartitioned {
-		parts := []string{t.QuotedName}
+func (l liveTable) formatCopyCommand(retained restore.RetainedDatabase) string {
+	source := l.QuotedName + " (" + l.Columns + ")"
+	if l.IsPartitioned {
+		parts := []string{l.QuotedName}
 		if retained.IsInPlace {
-			parts = t.Partitions
+			parts = l.Partitions
 		}
-		queries := ops.Map(parts, func(part string) string { return "SELECT " + t.Columns + " FROM " + part })
+		queries := ops.Map(parts, func(part string) string { return "SELECT " + l.Columns + " FROM " + part })
 		source = "(" + strings.Join(queries, " UNION ALL ") + ")"
 	}
 
 	read := formatPsql(retained.Name, "COPY "+source+" TO STDOUT")
-	write := formatPsql(retained.LiveName, "COPY "+t.QuotedName+" ("+t.Columns+") FROM STDIN")
+	write := formatPsql(retained.LiveName, "COPY "+l.QuotedName+" ("+l.Columns+") FROM STDIN")
 	return read + " | " + write
 }
 

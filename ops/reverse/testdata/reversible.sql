@@ -1,0 +1,194 @@
+-- Files that dbbot must undo exactly. Each runs on shop.sql, and on the statements above its "-- The file:".
+
+-- Case: nothing
+SELECT 1;
+
+-- Case: new column and index
+ALTER TABLE orders ADD note text NOT NULL DEFAULT '';
+CREATE UNIQUE INDEX ON orders (id, note);
+
+-- Case: new column with a volatile default
+ALTER TABLE events ADD id uuid DEFAULT gen_random_uuid();
+
+-- Case: new tables in a circle
+CREATE TYPE size AS ENUM ('s', 'm');
+CREATE TABLE a (id serial PRIMARY KEY, b_id int, size size DEFAULT 's');
+CREATE TABLE b (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, a_id int REFERENCES a);
+ALTER TABLE a ADD FOREIGN KEY (b_id) REFERENCES b;
+ALTER TABLE orders ADD a_id int REFERENCES a;
+CREATE FUNCTION list_a() RETURNS SETOF a LANGUAGE sql AS 'TABLE a';
+CREATE POLICY p ON a USING (id IN (SELECT id FROM list_a()));
+INSERT INTO a DEFAULT VALUES;
+
+-- Case: new schema and extension
+CREATE SCHEMA billing;
+CREATE EXTENSION citext SCHEMA billing;
+CREATE TABLE billing.plans (name billing.citext);
+GRANT USAGE ON SCHEMA billing TO visitor;
+
+-- Case: renames
+ALTER TABLE customers RENAME "Nick Name" TO nick;
+ALTER TABLE customers RENAME TO clients;
+ALTER INDEX open_orders RENAME TO unpaid;
+ALTER TYPE state RENAME VALUE 'open' TO 'new';
+ALTER TYPE state RENAME TO phase;
+ALTER FUNCTION is_staff RENAME TO is_admin;
+ALTER TABLE clients RENAME CONSTRAINT customers_pkey TO clients_pkey;
+ALTER POLICY staff ON notes RENAME TO admins;
+ALTER SEQUENCE notes_id_seq RENAME TO note_numbers;
+ALTER VIEW paid RENAME COLUMN total TO amount;
+
+-- Case: other schema
+CREATE SCHEMA private;
+ALTER TABLE notes SET SCHEMA private;
+
+-- Case: replaced function
+ALTER FUNCTION count_edit SET search_path = '';
+CREATE OR REPLACE FUNCTION is_staff(who int) RETURNS boolean LANGUAGE sql AS 'SELECT true';
+
+-- Case: function with another head
+DROP POLICY staff ON notes;
+DROP FUNCTION is_staff;
+CREATE FUNCTION is_staff(person int, level int DEFAULT 1) RETURNS boolean LANGUAGE sql AS 'SELECT true';
+CREATE POLICY staff ON notes TO visitor USING (is_staff(customer_id));
+
+-- Case: dropped function
+DROP FUNCTION is_staff, count_edit CASCADE;
+
+-- Case: replaced view with a dependent
+CREATE MATERIALIZED VIEW sales AS SELECT sum(total) FROM paid;
+CREATE INDEX ON sales (sum);
+-- The file:
+CREATE OR REPLACE VIEW paid AS SELECT id, total, state FROM orders;
+
+-- Case: policies and row security
+ALTER POLICY staff ON notes TO PUBLIC USING (true);
+ALTER TABLE notes DISABLE ROW LEVEL SECURITY;
+ALTER TABLE orders ENABLE ROW LEVEL SECURITY;
+ALTER TABLE orders FORCE ROW LEVEL SECURITY;
+CREATE POLICY own ON orders AS RESTRICTIVE FOR INSERT WITH CHECK (false);
+
+-- Case: grants
+GRANT ALL ON notes TO visitor WITH GRANT OPTION;
+REVOKE INSERT ON orders FROM visitor;
+GRANT EXECUTE ON FUNCTION is_staff TO PUBLIC;
+REVOKE ALL ON FUNCTION count_edit FROM PUBLIC;
+GRANT USAGE ON ALL SEQUENCES IN SCHEMA public TO visitor;
+GRANT UPDATE (email) ON customers TO PUBLIC;
+
+-- Case: default privileges
+ALTER DEFAULT PRIVILEGES IN SCHEMA public REVOKE ALL ON TABLES FROM visitor;
+ALTER DEFAULT PRIVILEGES REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC;
+DROP VIEW paid;
+
+-- Case: defaults and constraints
+ALTER TABLE orders ALTER state SET DEFAULT 'paid', ALTER placed_at DROP DEFAULT,
+  ALTER total DROP NOT NULL, ALTER weight SET NOT NULL, DROP CONSTRAINT orders_total_check,
+  DROP CONSTRAINT orders_customer_id_fkey, ADD FOREIGN KEY (customer_id) REFERENCES customers;
+ALTER TABLE customers DROP CONSTRAINT customers_email_key;
+
+-- Case: settings and comments
+ALTER TABLE customers DISABLE TRIGGER count_edit, REPLICA IDENTITY FULL,
+  SET (fillfactor = 70);
+COMMENT ON TABLE notes IS NULL;
+COMMENT ON COLUMN customers."Nick Name" IS 'x';
+COMMENT ON INDEX open_orders IS 'y';
+ALTER SEQUENCE notes_id_seq INCREMENT 5;
+
+-- Case: publication
+CREATE PUBLICATION live FOR TABLE notes;
+-- The file:
+ALTER PUBLICATION live SET TABLE orders;
+
+-- Case: enum value
+ALTER TABLE events ADD states state[] DEFAULT '{open}';
+CREATE INDEX ON orders (state);
+-- The file:
+ALTER TYPE state ADD VALUE 'lost' BEFORE 'paid';
+
+-- Case: concurrent indexes
+CREATE INDEX CONCURRENTLY by_total ON orders (total);
+DROP INDEX CONCURRENTLY open_orders;
+
+-- Case: dropped columns
+ALTER TABLE customers DROP "Nick Name", DROP is_blocked, DROP tags, DROP email;
+ALTER TABLE orders DROP details, DROP weight, DROP placed_at, DROP doubled;
+
+-- Case: dropped tables and type
+DROP TABLE orders, notes, customers, events CASCADE;
+DROP TYPE state;
+
+-- Case: add, copy and drop
+ALTER TABLE customers ADD nick text;
+UPDATE customers SET nick = "Nick Name";
+ALTER TABLE customers DROP "Nick Name";
+
+-- Case: fill without a key
+ALTER TABLE events ADD kind text;
+UPDATE events SET kind = upper(name);
+
+-- Case: update with a trigger
+UPDATE customers SET email = upper(email), tags = NULL WHERE id < 9;
+
+-- Case: own transaction
+BEGIN;
+UPDATE orders SET total = total * 2, weight = 0, details = '{}';
+COMMIT;
+
+-- Case: cascading deletion
+DELETE FROM customers WHERE id IN (2, 7);
+
+-- Case: truncation
+TRUNCATE orders;
+
+-- Case: inserted tree
+INSERT INTO customers (id, email) VALUES (50, 'x');
+INSERT INTO notes VALUES (50, 50, 'a', 1), (51, 50, 'b', 50), (52, NULL, 'c', 51);
+
+-- Case: unique value in another row
+DELETE FROM customers WHERE id = 20;
+INSERT INTO customers (id, email) VALUES (70, '20@example.com');
+
+-- Case: moved to a new parent
+INSERT INTO customers (id, email) VALUES (70, 'x');
+UPDATE orders SET customer_id = 70 WHERE id = 1;
+
+-- Case: duplicates removed for an index
+DELETE FROM orders o WHERE id > (SELECT min(id) FROM orders WHERE customer_id = o.customer_id);
+CREATE UNIQUE INDEX ON orders (customer_id);
+
+-- Case: hidden write
+DO $$ BEGIN EXECUTE 'UPD' || 'ATE orders SET total = 0'; END $$;
+
+-- Case: update and rename
+UPDATE orders SET total = 1;
+ALTER TABLE orders RENAME total TO cents;
+ALTER TABLE orders RENAME TO sales;
+SET search_path = '';
+SET TimeZone = 'Asia/Tokyo';
+
+-- Case: column of a partitioned table
+CREATE TABLE visits (id int, day date, page text, PRIMARY KEY (id, day)) PARTITION BY RANGE (day);
+CREATE TABLE visits_26 PARTITION OF visits FOR VALUES FROM ('2026-01-01') TO ('2027-01-01');
+INSERT INTO visits VALUES (1, '2026-02-01', 'home'), (2, '2026-03-01', NULL);
+-- The file:
+ALTER TABLE visits DROP page, ADD path text;
+
+-- Case: dropped partitioned table
+CREATE TABLE visits (id int, day date, page text, PRIMARY KEY (id, day)) PARTITION BY RANGE (day);
+CREATE TABLE visits_26 PARTITION OF visits FOR VALUES FROM ('2026-01-01') TO ('2027-01-01');
+INSERT INTO visits VALUES (1, '2026-02-01', 'home'), (2, '2026-03-01', NULL);
+-- The file:
+DROP TABLE visits;
+
+-- Case: new table whose trigger writes an older one
+CREATE TABLE gifts (customer_id int);
+ALTER TABLE orders ADD note text;
+CREATE FUNCTION discount() RETURNS trigger LANGUAGE plpgsql
+  AS $$ BEGIN UPDATE orders SET total = 0 WHERE customer_id = NEW.customer_id; RETURN NEW; END $$;
+CREATE TRIGGER discount AFTER INSERT ON gifts FOR EACH ROW EXECUTE FUNCTION discount();
+INSERT INTO gifts VALUES (3);
+
+-- Case: volatile default and fill without a key
+ALTER TABLE events ADD id uuid DEFAULT gen_random_uuid(), ADD kind text;
+UPDATE events SET kind = name;
