@@ -140,6 +140,9 @@ func (m migrationPreview) severity() ops.Severity {
 	if len(m.Status.BranchConflicts())+len(m.appliedCopies)+len(m.undone.list) > 0 {
 		worst = max(worst, ops.Warning)
 	}
+	if m.rollbackFirstSection() != nil {
+		worst = max(worst, ops.Warning)
+	}
 	for _, f := range m.checkMerge() {
 		worst = max(worst, f.Level.ToSeverity())
 	}

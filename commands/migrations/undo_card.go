@@ -33,7 +33,12 @@ func (m *migrationPreview) adaptReviewToUndo() {
 	}
 	for _, f := range m.Findings {
 		if file := m.steps[f.Step].Step.File(); file.IsGenerated {
-			if m.isFalseForUndo(f) {
+			isDrop := f.LosesData && strings.HasPrefix(f.Rule, "drop-")
+			if isDrop || f.HarmKind() == harm.BreaksOlderCode { // rollbackFirstSection says that once
+				m.undo.breaksNewerCode = m.undo.breaksNewerCode || f.Level != lint.Note
+				continue
+			}
+			if f.LosesData || f.Rule == "password-in-file" || m.isAboutSavedValues(f) {
 				continue
 			}
 			f.SaferSQL = ""
@@ -46,19 +51,6 @@ func (m *migrationPreview) adaptReviewToUndo() {
 
 	hasOwnDownFile := slices.ContainsFunc(m.steps, func(s apply.PreparedStep) bool { return !isGenerated(s) })
 	m.mayOverwrite = m.mayOverwrite && hasOwnDownFile
-}
-
-// isFalseForUndo reports whether a finding holds only for a file that people have written.
-func (m migrationPreview) isFalseForUndo(f lint.Finding) bool {
-	name := m.steps[f.Step].Step.Migration.Name
-	mayNeedMigration := func(app review.LiveApp) bool {
-		return app.Migrations == nil || slices.Contains(app.Migrations, name)
-	}
-	isRolledBack := len(m.LiveCode.Apps) > 0 && !slices.ContainsFunc(m.LiveCode.Apps, mayNeedMigration)
-	if f.HarmKind() == harm.BreaksOlderCode && isRolledBack {
-		return true
-	}
-	return f.LosesData || f.Rule == "password-in-file" || m.isAboutSavedValues(f)
 }
 
 // isAboutSavedValues is true for a finding about the statements that return values, unless they would fail or wait.
@@ -164,28 +156,35 @@ func (m migrationPreview) describeLaterWrites() (lines []string) {
 	return lines
 }
 
-// rollbackFirstSection is for an undo that takes away what a live release may use. It may be nil.
-func (m migrationPreview) rollbackFirstSection() *answer.Section {
-	apps := ops.Filter(m.LiveCode.Apps, func(app review.LiveApp) bool {
+// listAppsWithMigration returns the live releases that have a migration which the plan undoes, or may have one.
+func (m migrationPreview) listAppsWithMigration() []review.LiveApp {
+	return ops.Filter(m.LiveCode.Apps, func(app review.LiveApp) bool {
 		return slices.ContainsFunc(m.steps, func(s apply.PreparedStep) bool {
-			return s.Step.Down && slices.Contains(app.Migrations, s.Step.Migration.Name)
+			return s.Step.Down && (app.Migrations == nil || slices.Contains(app.Migrations, s.Step.Migration.Name))
 		})
 	})
-	removesNames := slices.ContainsFunc(m.Findings, func(f lint.Finding) bool { return f.Rename != nil })
-	for _, exists := range m.Rehearsal.ChangedColumns {
-		removesNames = removesNames || !exists
-	}
-	if len(apps) == 0 || (len(m.LiveFailures) == 0 && !removesNames) {
+}
+
+// rollbackFirstSection is for an undo that takes away what the live code may use. It may be nil.
+func (m migrationPreview) rollbackFirstSection() *answer.Section {
+	apps := m.listAppsWithMigration()
+	isRolledBack := len(apps) == 0 && len(m.LiveCode.Apps) > 0
+	isNeeded := len(apps) > 0 && len(m.LiveFailures) > 0
+	if isRolledBack || (!isNeeded && !m.undo.breaksNewerCode) {
 		return nil
 	}
 
 	names := answer.JoinNames(ops.Map(apps, func(app review.LiveApp) string { return app.Name }))
-	text := "The live release of %s has this migration, and may need it. If so, roll the release back first."
-	if len(m.LiveFailures) > 0 {
-		text = "The live release of %s needs this migration. Roll the release back first."
+	section := &answer.Section{ID: "rollback_first", Title: "Live code", Severity: ops.Warning}
+	switch {
+	case isNeeded:
+		section.Summary = answer.Textf("The release of %s needs this migration. Roll the release back first.", names)
+	case len(apps) > 0:
+		section.Summary = answer.Textf("The release of %s may need this migration. If so, roll it back first.", names)
+	default:
+		section.Summary = answer.PlainText("If the live code needs this migration, roll that code back first.")
 	}
 
-	section := &answer.Section{ID: "rollback_first", Title: "Live code", Summary: answer.Textf(text, names)}
 	for _, app := range ops.Filter(apps, func(app review.LiveApp) bool { return !app.IsAssumed }) {
 		button := command.CallButton(command.DeployRollbackInfo.AppCall(app.Name))
 		if len(apps) > 1 {

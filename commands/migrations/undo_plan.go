@@ -36,6 +36,8 @@ type undoPreview struct {
 	stored  storedReverses
 	since   reverse.Since
 	choices reverse.Choices
+
+	breaksNewerCode bool // it drops, renames or requires something
 }
 
 // chooseUndoSteps is chooseSteps with the stored reverses.

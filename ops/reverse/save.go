@@ -145,7 +145,8 @@ func (s *saver) buildCopySQL() (statements []string) {
 		texts := joinMapped(t.listCopiedColumns(), "", func(c SavedColumn) string {
 			return ", " + buildTextSQL(c.Name) + " AS " + c.Name
 		})
-		const copySQL = "CREATE TEMPORARY TABLE %s ON COMMIT DROP AS SELECT t.xmin AS dbbot_version%s FROM ONLY %s t"
+		const copySQL = `CREATE /* dbbot */ TEMPORARY TABLE %s ON COMMIT DROP
+			AS SELECT t.xmin AS dbbot_version%s FROM ONLY %s t`
 		statements = append(statements, fmt.Sprintf(copySQL, buildCopyName(i), texts, t.Name))
 	}
 	return statements
@@ -211,7 +212,7 @@ func (s *saver) expectsWrites(before, now tableWrites) bool {
 func (s *saver) buildComparisonSQL(t SavedTable, copyName string) string {
 	copied := func(c SavedColumn) string { return "b." + c.Name }
 	present := func(c SavedColumn) string { return buildTextSQL(c.NameAfter) }
-	insertSQL := fmt.Sprintf("INSERT INTO %s SELECT 0, %s, ", s.table, ops.QuoteLiteral(t.Name))
+	insertSQL := fmt.Sprintf("INSERT /* dbbot */ INTO %s SELECT 0, %s, ", s.table, ops.QuoteLiteral(t.Name))
 	key := t.listKey()
 
 	switch {
