@@ -56,3 +56,18 @@ func TestMaskKeepsWhatReadersNeed(t *testing.T) {
 		}
 	}
 }
+
+func TestMaskedStatementStaysValidSQL(t *testing.T) {
+	t.Parallel()
+	const head = "CREATE FUNCTION f() RETURNS text\n  AS $function$ SELECT "
+	for sql, want := range map[string]string{
+		head + "md5('k3y') $function$":                  head + "md5('***') $function$",
+		"CREATE TYPE s AS ENUM ('waiting_for_payment')": "CREATE TYPE s AS ENUM ('waiting_for_payment')",
+		"SET DEFAULT nextval('public.orders_id_seq')":   "SET DEFAULT nextval('public.orders_id_seq')",
+		"SET DEFAULT 'Zq81kk7Hs0aXv19b'":                "SET DEFAULT '***'",
+	} {
+		if got := NewMask(nil).ApplyToStatement(sql); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

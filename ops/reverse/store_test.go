@@ -1,0 +1,70 @@
+package reverse_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dbbot/dbbot/ops/reverse"
+	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/task"
+	"github.com/dbbot/dbbot/ops/testkit"
+	"github.com/dbbot/dbbot/ops/testkit/tasktest"
+)
+
+// runOfVersion1 takes the time of the request.
+const runOfVersion1 = `{"Request": 7, "RequestedAt": %q, "History": {"Schema": "public", "Name": "_prisma_migrations"},
+	"Files": [{"Name": "1_notes", "Path": "1_notes/migration.sql", "Sum": "ab12", "Version": 0, "Reverse": {
+		"First": ["ALTER TABLE public.orders ADD COLUMN note text"],
+		"Last": ["ALTER TABLE public.orders ALTER COLUMN note SET NOT NULL"],
+		"Tables": [{"Name": "public.orders", "NameAfter": "public.orders", "Updated": 3, "UpdatedColumns": ["note"],
+			"Columns": [
+				{"Name": "id", "NameAfter": "id", "Type": "integer", "IsKey": true},
+				{"Name": "note", "NameAfter": "", "Type": "text", "IsRequired": true}]}],
+		"Sequences": [{"Name": "public.numbers", "NextValue": "12"}],
+		"UndoTable": "dbbot_migrations.kept_7_1"}}]}`
+
+func readStoredRun(t *testing.T, age time.Duration) reverse.Run {
+	t.Helper()
+	store := &tasktest.MemoryStore{}
+	_, err := store.WriteTaskRecord(t.Context(), task.Change{
+		ID:    task.ID{Kind: "reverses", Version: 1, Key: "shop 7"},
+		Value: fmt.Sprintf(runOfVersion1, time.Now().Add(-age).Format(time.RFC3339)),
+	})
+	testkit.FailOnError(t, err)
+
+	run, err := reverse.ReadRun(t.Context(), store, "shop", 7)
+	testkit.FailOnError(t, err)
+	return run
+}
+
+func TestStoredReverseOfVersion1GivesItsStatements(t *testing.T) {
+	t.Parallel()
+	run := readStoredRun(t, time.Hour)
+	if len(run.Files) != 1 || run.History.Name != "_prisma_migrations" {
+		t.Fatalf("run = %+v, want one file and its history", run)
+	}
+
+	rest := run.Files[0].Reverse.FormatSQL(reverse.Choices{})
+	for _, want := range []string{
+		"ADD COLUMN note text;",
+		"ALTER SEQUENCE public.numbers RESTART WITH 12;",
+		"note = (k.was ->> 'note')::text\nFROM dbbot_migrations.kept_7_1 k",
+		"t.id = (k.key ->> 'id')::integer;",
+		"SET NOT NULL;",
+	} {
+		_, after, isFound := strings.Cut(rest, want)
+		if !isFound {
+			t.Fatalf("want %q in the rest of the reverse:\n%s", want, rest)
+		}
+		rest = after
+	}
+}
+
+func TestStoredReverseExpiresWithItsSavedRows(t *testing.T) {
+	t.Parallel()
+	if run := readStoredRun(t, tablerows.UndoTTL+time.Minute); len(run.Files) > 0 {
+		t.Errorf("run = %+v, want none", run)
+	}
+}
