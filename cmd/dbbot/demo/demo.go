@@ -174,6 +174,8 @@ func (d *Demo) printNextSteps() {
 		steps += fmt.Sprintf("  To revert it: git -C %s revert --no-edit %s\n", dir, renameStock.name)
 		steps += fmt.Sprintf("  To merge a migration: git -C %s merge %s\n", dir, giftNotes.name)
 		steps += fmt.Sprintf("  To release a bug: git -C %s merge %s\n", dir, badRelease.name)
+		steps += fmt.Sprintf("  To merge wrong prices: git -C %s merge %s\n", dir, teapotSale.name)
+		steps += fmt.Sprintf("After the Undo, revert the prices: git -C %s revert --no-edit %s\n", dir, teapotSale.name)
 		steps += "dbbot's comments on the open pull requests: " + d.pullRequestsURL + "\n"
 	}
 	fmt.Fprintf(d.process.Stdout, "\n%sCtrl-C stops the demo.\n\n", steps)

@@ -23,7 +23,7 @@ func (d *Demo) listGuideSteps() []workspace.GuideStep {
 	}
 	steps := append([]workspace.GuideStep{status}, d.shop.listMigrationSteps()...)
 
-	return append(steps,
+	steps = append(steps,
 		workspace.GuideStep{
 			Title: "Backup", People: []string{leeID},
 			Text: "Type `/db backup now orders` as Lee. dbbot tests the backup by restoring it.",
@@ -44,12 +44,30 @@ func (d *Demo) listGuideSteps() []workspace.GuideStep {
 			Action: &workspace.GuideAction{Label: "Release a bug", Run: d.BreakCheckout},
 			Text:   "Release a bug. As Ana, type `/db status orders`, and press *Roll back*. Lee approves.",
 		},
-		workspace.GuideStep{
-			Title: "Your project",
-			Text: "Run `go install ./cmd/dbbot` in the clone, then `~/go/bin/dbbot ask migrate plan` " +
-				"in your application's folder. It needs no Slack, and writes nothing to your server.",
-		},
 	)
+
+	// This step follows all releases, because its undone file holds them until somebody reverts it.
+	if d.shop.repositoryDir != "" {
+		steps = append(steps, d.shop.newUndoStep())
+	}
+
+	return append(steps, workspace.GuideStep{
+		Title: "Your project",
+		Text: "Run `go install ./cmd/dbbot` in the clone, then `~/go/bin/dbbot ask migrate plan` " +
+			"in your application's folder. It needs no Slack, and writes nothing to your server.",
+	})
+}
+
+func (d *demoShop) newUndoStep() workspace.GuideStep {
+	mergeSale := func(ctx context.Context) (string, error) { return d.mergeBranch(ctx, teapotSale) }
+	return workspace.GuideStep{
+		Title:  "Undo",
+		People: anaAndLee,
+		Action: &workspace.GuideAction{Label: "Merge " + teapotSale.name, Run: mergeSale},
+		Text: "Merge a sale, and *Request it*. After Lee's approval, " +
+			"`/db query SELECT name, price FROM products ORDER BY price LIMIT 3 orders` shows free teapots. " +
+			"Press *Undo*, approve, and run the revert that your terminal shows.",
+	}
 }
 
 func (d *demoShop) listMigrationSteps() []workspace.GuideStep {

@@ -36,6 +36,7 @@ func TestPageStepsLeadFromStatusToOwnProjectInBrowser(t *testing.T) {
 	page.followLostRowsStep()
 	page.followQueryStep()
 	page.followRollbackStep()
+	page.followUndoStep(log)
 
 	page.openNextStep("Your project")
 	page.expectText("#guide", "dbbot ask migrate plan")
@@ -147,6 +148,7 @@ func TestPageLeadsOnAfterApprovedMistakeInBrowser(t *testing.T) {
 	const undo = "/db migrate down 1 orders"
 	page.pressAction(undo)
 	page.typeCommand(undo)
+	page.expectText(page.waitForMessage("Request #2 · pending"), "old values to 600 rows of products")
 	page.approveLossAsLee("Request #2")
 
 	runPrintedCommand(t, log, "revert it")

@@ -67,7 +67,7 @@ func (d *demoShop) checkIsOnMain(ctx context.Context) error {
 	return err
 }
 
-// replaceMistakeWithGiftNotes refuses if the mistake has run, because undoing it needs the files that a revert removes.
+// replaceMistakeWithGiftNotes refuses if the mistake has run, because a revert does not bring its column back.
 func (d *demoShop) replaceMistakeWithGiftNotes(ctx context.Context) (outcome string, _ error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), mergeTimeout)
 	defer cancel()

@@ -41,6 +41,9 @@ var renameStock = shopCommit{"rename-stock", "Ana", "Rename stock to in_stock", 
 
 const renameStockMigration = 7
 
+// The migration of teapotSale passes its checks, but its integer division makes the teapots free.
+var teapotSale = shopCommit{"teapot-sale", "Ana", "Take 20% off teapots", "000008*", 0}
+
 // The checkout of badRelease uses a column that goodRelease has dropped. checkoutFix follows it.
 var (
 	badRelease  = shopCommit{"checkout", "Ben", "Checkout: one request less", "", 0}
@@ -76,7 +79,7 @@ func (d *Demo) createRepository(ctx context.Context, s *demoShop) error {
 		}
 	}
 	for _, commits := range [][]shopCommit{
-		{giftNotes, ordersByDay, fewerStates}, {renameStock}, {badRelease, checkoutFix},
+		{giftNotes, ordersByDay, fewerStates}, {renameStock}, {teapotSale}, {badRelease, checkoutFix},
 	} {
 		if err := s.addBranches(ctx, commits); err != nil {
 			return err

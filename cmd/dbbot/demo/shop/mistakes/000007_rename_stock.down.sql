@@ -1,1 +1,0 @@
-ALTER TABLE products RENAME COLUMN in_stock TO stock;

@@ -1,0 +1,38 @@
+package demo
+
+import "github.com/dbbot/dbbot/cmd/dbbot/programtest"
+
+// followUndoStep runs the sale, undoes it and reverts its commit.
+func (b *browserPage) followUndoStep(log *programtest.LockedBuffer) {
+	const (
+		sql         = "UPDATE products SET price"
+		migration   = "Request #8"
+		undo        = "Request #9"
+		freeTeapots = `teapot\s+0\.00`
+	)
+
+	b.openNextStep("Undo")
+	b.pressAction("Merged teapot-sale")
+	runPrintedCommand(b.T, log, "merge wrong prices")
+	b.waitUntil(`!!` + findMessageJS(sql) + `?.innerText.includes("Can be undone for a week, with the old values")`)
+	b.expectText(b.waitForMessage(sql), "Merged: ", "no long locks", "none fails")
+	b.pressButtonOfStep(sql, "Request it")
+	b.approveAsLee(migration)
+	b.waitForMessage("“Take 20% off teapots” is live.")
+
+	b.typeCommandOfStep()
+	b.expectText(b.waitForMessage("3 rows from products"), freeTeapots)
+
+	b.pressButtonOfStep(migration+" · succeeded", "Undo")
+	b.confirmDialog()
+	b.expectText(b.waitForMessage(undo+" · pending"), "old values to 54 rows of products")
+	b.approveLossAsLee(undo)
+
+	b.typeCommand("/db query SELECT count(*) AS priced FROM products WHERE price >= 4 orders")
+	b.waitUntil(`/priced\s+600/.test(document.querySelector("#log").innerText)`)
+
+	const alarm = "Live code lacks a migration"
+	b.waitForMessage(alarm)
+	runPrintedCommand(b.T, log, "revert the prices")
+	b.waitUntil(`!` + findButtonJS(alarm, "Acknowledge"))
+}
