@@ -78,7 +78,7 @@ var MigrateDeferInfo = declare(CommandInfo{
 // These arguments of migrate down are for an Undo.
 var (
 	UndoneRequestArg = Arg{Name: "request", Kind: NamedArg, Hint: "undo the migrations of this request"}
-	UndoValuesArg    = Arg{Name: "set", Kind: NamedArg, Hint: "values for the rows that are newer than a dropped column"}
+	UndoValuesArg    = Arg{Name: "set", Kind: NamedArg, Hint: "values of a dropped column for the newer rows"}
 )
 
 var MigrateDownInfo = declare(CommandInfo{

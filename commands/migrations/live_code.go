@@ -35,7 +35,7 @@ func (m migrationPreview) adviceParagraph() *answer.Section {
 	advice, buttons := m.adviseOnOrder()
 	mayBeOutdated := m.mayHaveOutdatedCalls()
 	switch {
-	case advice != "":
+	case advice != "", slices.ContainsFunc(m.steps, isGenerated): // see rollbackFirstSection
 	case len(m.Harms.OfDetector(harm.Catalogue).ListWarnings()) > 0:
 		advice = "Drop the unique key only after a release that does not need it."
 	case len(m.Harms.OfKind(harm.BreaksOlderCode).OfDetector(harm.Statements).ListWarnings()) > 0 && mayBeOutdated:

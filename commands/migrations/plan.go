@@ -144,7 +144,8 @@ func (t Tools) previewAndRehearseMigration(
 		a.commitEnds = t.listLastMigrationsOfWaitingCommits(ctx, a.Target)
 	}
 	a.mayOverwrite = a.MayOverwriteValues()
-	a.forecastsUndo = request.Origin == review.Merged && !steps[0].Down && !wanted.skipsRehearsal && t.TaskRecords != nil
+	appliesMergedFiles := request.Origin == review.Merged && !steps[0].Down
+	a.forecastsUndo = appliesMergedFiles && !wanted.skipsRehearsal && t.TaskRecords != nil
 	a.adaptReviewToUndo()
 	if a.needsBackup() {
 		t.requireRecoveryPointForLoss(ctx, wanted.target, &a.backup)

@@ -54,7 +54,7 @@ func (m migrationPreview) checkCanSucceed() error {
 	file := ops.Printable(m.steps[f.Step].Step.File().Path, answer.MaxNameRunes) + lineNumberSuffix(f.Line)
 	hint := "Fix the file, then request it again. For the full plan: /db migrate plan " + command.QuoteArg(m.Target.Database) + "."
 	if isGenerated(m.steps[f.Step]) {
-		hint = "Correct the rows that were written since with /db run, and request it again. Or merge a correcting file."
+		hint = "Correct the newer rows with /db run, and request it again. Or merge a correcting file."
 	} else if advice := m.renameSection(); advice != nil {
 		hint = advice.Summary.String()
 	}

@@ -91,6 +91,9 @@ func describeColumn(count reverse.Count) string {
 	return strings.TrimSuffix(count.Table+"."+count.Column, ".")
 }
 
+const replacedEnumText = "It rewrites the tables that use the enum. " +
+	"Prepared statements may then fail until the application reconnects."
+
 // returningValuesSection says which values return, and what happens to later writes. It may be nil.
 func (m migrationPreview) returningValuesSection() *answer.Section {
 	if !slices.ContainsFunc(m.steps, isGenerated) {
@@ -101,6 +104,12 @@ func (m migrationPreview) returningValuesSection() *answer.Section {
 	for _, s := range ops.Filter(m.steps, isGenerated) {
 		_, file, _ := m.undo.stored.find(s.Step.Migration.Name)
 		lines = append(lines, ops.Map(file.Reverse.Tables, describeSavedChanges)...)
+		if s.Step.File().IsBlank() {
+			lines = append(lines, answer.ShortName(file.Name)+" changed nothing, so only the history changes.")
+		}
+		if file.Reverse.ReplacesEnum {
+			lines = append(lines, replacedEnumText)
+		}
 	}
 	lines = append(lines, m.describeLaterWrites()...)
 	if !m.needsBackup() {

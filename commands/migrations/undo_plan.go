@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrator"
 	"github.com/dbbot/dbbot/ops/reverse"
 	"github.com/dbbot/dbbot/ops/review/definition"
+	"github.com/dbbot/dbbot/ops/review/rehearse"
 	"github.com/dbbot/dbbot/ops/tablerows"
 )
 
@@ -100,7 +101,7 @@ func (t Tools) findStartOfRun(ctx context.Context, wanted wantedSteps) (string, 
 	switch {
 	case len(plan.Steps) == 0 || request.Target.Database != wanted.target.Database:
 		return "", &ops.Error{
-			Message: request.ID.String() + " applied no migrations to " + answer.ShortName(wanted.target.Database) + ".",
+			Message: request.ID.String() + " applied no migrations to this database.",
 			Hint:    "/db migrate history names the request of each migration.",
 		}
 	case time.Since(request.RequestedAt) >= tablerows.UndoTTL:
@@ -145,12 +146,12 @@ func (s storedReverses) explainMissingReverse(err error, status migrate.Status) 
 	name := migrate.FindIrreversibleName(err)
 	step, _ := ops.Find(status.ListLastUpSteps(), func(step migrate.RecordedStep) bool { return step.Name == name })
 	run, _ := ops.Find(s, func(run reverse.Run) bool { return run.Request == step.Request })
-	if name == "" || run.IrreversibleFile != name {
+	if name == "" || run.IrreversibleFile != name || run.Reason == rehearse.NotRehearsedReason {
 		return err
 	}
 	return &ops.Error{
-		Message: ops.ErrorMessage(err, "") + " " + run.Reason,
-		Hint:    "Merge a file that corrects it. /db restore gets old values from a backup.",
+		Message: answer.ShortName(name) + " cannot be undone. " + run.Reason,
+		Hint:    "Merge a file that corrects it. If values are lost, /db restore gets them from a backup.",
 		Cause:   err,
 	}
 }

@@ -23,7 +23,8 @@ import (
 // It returns nothing if the requests cannot be read, because a message is useful without the button.
 func (t Tools) readUndoableRequests(ctx context.Context, s SchemaHistory) map[string]approval.Request {
 	since := time.Now().Add(-tablerows.UndoTTL)
-	steps := ops.Filter(s.migrations.RecordedSteps, func(step migrate.RecordedStep) bool { return step.At.After(since) })
+	isRecent := func(step migrate.RecordedStep) bool { return step.At.After(since) }
+	steps := ops.Filter(s.migrations.RecordedSteps, isRecent)
 	if len(steps) == 0 || t.Requests == nil {
 		return nil
 	}

@@ -240,6 +240,7 @@ func (g generator) listDrops(current Reading, objects []*object, dropped Reading
 
 	for _, o := range sortByKind(objects, droppedLastKinds) {
 		if o.Kind == kindEnum && g.wanted[o.Key] != nil {
+			g.reverse.ReplacesEnum = true
 			drops = append(drops, g.buildEnumReplacement(o, current, dropped))
 			continue
 		}

@@ -69,7 +69,7 @@ func checkStatements(file script.Script) error {
 
 	for _, s := range listExecuted(file) {
 		if sqltree.HasAlterCommand(s.Node, pg.AlterTableType_AT_AlterColumnType) {
-			return newReason("It changes the type of a column, which can change its values.")
+			return newReason("It sets the type of a column, and dbbot does not reverse that.")
 		}
 
 		movesSequence := s.Node.GetTruncateStmt().GetRestartSeqs()

@@ -39,6 +39,8 @@ type Reverse struct {
 	Sequences []SavedSequence
 	Additions []Addition
 
+	ReplacesEnum bool // prepared statements that return the type then fail
+
 	FilledTables []string // the file writes only their new columns, so they are not saved
 	MayWrite     bool     // the transaction must show that the file has written nothing else
 

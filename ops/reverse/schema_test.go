@@ -54,8 +54,8 @@ func TestFileWithoutAProvedReverseHasNone(t *testing.T) {
 	t.Parallel()
 	testkit.SkipIfShort(t)
 	for _, c := range []struct{ before, sql, reason string }{
-		{sql: "ALTER TABLE orders ALTER weight TYPE int", reason: "changes the type of a column"},
-		{sql: "ALTER TABLE orders ALTER weight TYPE float8 USING weight * 2", reason: "changes the type of a column"},
+		{sql: "ALTER TABLE orders ALTER weight TYPE int", reason: "sets the type of a column"},
+		{sql: "ALTER TABLE orders ALTER weight TYPE float8 USING weight * 2", reason: "sets the type of a column"},
 		{sql: "ALTER TABLE orders DROP weight, ADD weight float8", reason: "replaces column orders.weight"},
 		{sql: "DROP TABLE events; CREATE TABLE events (name text)", reason: "replaces table events"},
 		{sql: "UPDATE events SET name = 'b'", reason: "events, which has no key"},

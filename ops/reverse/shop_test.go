@@ -125,7 +125,8 @@ func (s *shop) runSteps(steps []apply.PreparedStep) error {
 	server, _ := s.readStatus()
 	s.requests++
 	request := approval.Request{ID: approval.RequestID(s.requests), RequestedAt: time.Now()}
-	_, err := s.service.RunSteps(s.t.Context(), "shop", request, server.Identity(), steps, func(string, int64, int64) {})
+	ignoreProgress := func(string, int64, int64) {}
+	_, err := s.service.RunSteps(s.t.Context(), "shop", request, server.Identity(), steps, ignoreProgress)
 	return err
 }
 

@@ -70,7 +70,7 @@ func checkUnchanged(ctx context.Context, tx *pgx.Conn, history toolhistory.Table
 	}
 	if key := findFirstDifference(present, reverses, func(r *Reverse) map[string]string { return r.After }); key != "" {
 		return &ops.Error{
-			Message: "Somebody has changed " + describeKey(key) + " since the migration, so its reverse no longer fits.",
+			Message: "Somebody has changed " + describeKey(key) + " since, so the reverse no longer fits.",
 			Hint:    "Take that change back first, or merge a file that corrects the migration.",
 		}
 	}

@@ -146,7 +146,11 @@ func (f ForeignKey) buildMatchSQL(alias, referencedAlias string) string {
 
 // buildInsertSQL omits a row whose key is in use again.
 func (r *Reverse) buildInsertSQL(t SavedTable) string {
-	sql := fmt.Sprintf("INSERT INTO %s (%s) OVERRIDING SYSTEM VALUE\nSELECT %s\nFROM %s k WHERE %s AND k.became IS NULL",
+	const insertSQL = `INSERT INTO %s (%s) OVERRIDING SYSTEM VALUE
+SELECT %s
+FROM %s k WHERE %s AND k.became IS NULL`
+
+	sql := fmt.Sprintf(insertSQL,
 		t.Name, joinMapped(t.Columns, ", ", func(c SavedColumn) string { return c.Name }),
 		joinMapped(t.Columns, ",\n  ", func(c SavedColumn) string { return c.buildValueSQL("was") }),
 		r.UndoTable, t.buildIsSavedSQL())
