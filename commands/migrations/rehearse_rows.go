@@ -21,6 +21,10 @@ import (
 
 // CanRehearseOnRows reports whether the change of a request can be tried on a copy of the rows before somebody approves it.
 func (t Tools) CanRehearseOnRows(r approval.Request) bool {
+	if usesStoredReverse(r) { // no backup has its saved values
+		return false
+	}
+
 	steps, err := readRequestedStatement(r)
 	runsMigrations := command.EffectOf(r) == command.RunsMigrations
 	if runsMigrations && t.Rehearsals.CanRehearseOnBackup(r.Target.Database) {

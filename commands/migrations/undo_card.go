@@ -143,7 +143,7 @@ func (m migrationPreview) describeLaterWrites() (lines []string) {
 	}
 
 	for _, count := range m.undo.since.Kept {
-		lines = append(lines, fmt.Sprintf("Later changes to %s of %s stay.", formatRows(count), count.Table))
+		lines = append(lines, fmt.Sprintf("But later changes to %s of %s stay.", formatRows(count), count.Table))
 	}
 	for _, count := range m.undo.since.NewRows {
 		value := "no value"

@@ -54,7 +54,11 @@ func (m migrationPreview) describeUndo() string {
 		return describeObstacle(len(m.steps), name, reason)
 	}
 	if !m.hasProvedReverse() {
-		return "Can be undone with " + ops.Plural(len(m.steps), "its down file.", "their down files.")
+		line := "Can be undone with " + ops.Plural(len(m.steps), "its down file.", "their down files.")
+		if m.needsBackup() {
+			return line + " dbbot saves no values for that."
+		}
+		return line
 	}
 
 	var tables []reverse.SavedTable

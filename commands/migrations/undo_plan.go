@@ -2,6 +2,7 @@ package migrations
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
@@ -204,6 +205,14 @@ func (t Tools) addStoredReverses(
 		}
 	}
 	return set, stored, nil
+}
+
+func usesStoredReverse(r approval.Request) bool {
+	var plan MigrationPlan
+	if r.Command != command.MigrateDownInfo.Path || json.Unmarshal(r.Plan, &plan) != nil {
+		return false
+	}
+	return slices.ContainsFunc(plan.Steps, func(s plannedStep) bool { return s.ReverseOf != 0 })
 }
 
 func (m MigrationPlan) getChoices() reverse.Choices {

@@ -97,8 +97,7 @@ func (t Tools) offerUndo(ctx context.Context, outcome *answer.View, recording un
 		outcome.Result.CanUndoMigration = true
 	}
 	outcome.AddSection(section)
-	outcome.Short.AddParagraph(ops.NoSeverity, section.Summary)
-	outcome.Short.Buttons = append(outcome.Short.Buttons, section.Buttons...)
+	outcome.Short.AddParagraph(ops.NoSeverity, section.Summary).Buttons = section.Buttons
 }
 
 // addUndoCheck says whether the objects are as before the migrations, if all steps were generated.

@@ -102,7 +102,7 @@ func (m migrationPreview) summarizeRisks() string {
 	sentences := []string{m.lockHolderWarning(), ops.FormatCount(len(m.steps), "migration") + "."}
 	sentences = append(sentences, m.describeCertaintyOfLoss(), m.summarizeLinterWarnings())
 	sentences = append(sentences, m.rehearsalLead(), m.describeGapsOfRehearsal())
-	if irreversible := m.irreversibleSteps(); len(irreversible) > 0 {
+	if irreversible := m.irreversibleSteps(); len(irreversible) > 0 && !m.hasProvedReverse() {
 		sentences = append(sentences, "No down migration: "+answer.JoinNames(irreversible)+".")
 	}
 

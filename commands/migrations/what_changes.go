@@ -98,7 +98,7 @@ func (m migrationPreview) describeFacts(maxTables int) (lines []answer.Text) {
 	written := summarizeSteps(m.steps).ListWrittenTables()
 	if effects := m.Rehearsal.Effects; effects != nil {
 		lines = answer.TruncateLines(maxTables, describeRowCounts(effects.Counts, written), "and %d more tables")
-	} else if len(written) > 0 && !m.MayFail() {
+	} else if len(written) > 0 && !m.MayFail() && !slices.ContainsFunc(m.steps, isGenerated) {
 		lines = answer.NonEmptyLines("Changed rows of " + answer.JoinNames(written) + ": not counted.")
 	}
 
