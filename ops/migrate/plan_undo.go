@@ -42,6 +42,10 @@ func FindIrreversibleName(err error) string {
 // migrations, or have another text. A down file of the folder wins, unless it is empty.
 func (s Status) WithReverses(reversed []Migration) Status {
 	s.reversed = reversed
+	if len(s.set.Migrations) == 0 && len(s.missingWithAccepted) == 0 { // an empty folder of Drizzle lacks nothing
+		s.missingWithAccepted = ops.Map(s.history.Rows, nameOfDrizzleRow)
+	}
+
 	for _, m := range reversed {
 		version := s.RecordedVersion(m)
 		isIt := func(name string) bool { return name == m.Name || s.RecordedVersion(Migration{Name: name}) == version }
@@ -58,7 +62,9 @@ func (s Status) WithReverses(reversed []Migration) Status {
 func (s Status) listAppliedNewestFirst() []Migration {
 	return ops.Map(s.Tool.Definition().appliedNewestFirst(s), func(m Migration) Migration {
 		hasVersion := func(other Migration) bool { return s.RecordedVersion(other) == s.RecordedVersion(m) }
-		if reversed, isReversed := ops.Find(s.reversed, hasVersion); isReversed && !m.IsReversible() {
+		reversed, isReversed := ops.Find(s.reversed, hasVersion)
+		hasOwnDown := m.Name == reversed.Name && m.Down != nil && !m.Down.IsBlank()
+		if isReversed && !hasOwnDown {
 			return reversed
 		}
 		return m
@@ -84,18 +90,9 @@ func (s Status) PlanUndo(request int64, from string) ([]Step, error) {
 		return nil, err
 	}
 
-	applied := s.listAppliedNewestFirst()
-	var own, later []Migration
-	for _, step := range s.ListLastUpSteps() {
-		m, isApplied := ops.Find(applied, func(m Migration) bool { return s.isRecordOf(step, m) })
-		switch {
-		case !isApplied:
-		case step.Request == request:
-			own = append(own, m)
-		case len(own) == 0:
-			later = append(later, m)
-		}
-	}
+	hasRun := func(m Migration) bool { return !slices.Contains(s.OutOfOrder, m.Name) }
+	applied := ops.Filter(s.listAppliedNewestFirst(), hasRun)
+	own, later := s.findRunAndLaterSteps(applied, request)
 	if len(own) == 0 {
 		return nil, &ops.Error{
 			Message: fmt.Sprintf("Request #%d has no applied migration, so there is nothing to undo.", request),
@@ -103,12 +100,8 @@ func (s Status) PlanUndo(request int64, from string) ([]Step, error) {
 		}
 	}
 
-	others := ops.Filter(applied, func(m Migration) bool { return !slices.Contains(own, m) })
-	for _, m := range others { // the tool itself may have applied them
-		if s.RecordedVersion(m) == from {
-			break
-		}
-		if !slices.Contains(later, m) && !s.hasRunBefore(m, request) {
+	for _, m := range s.listAppliedAbove(applied, own, from) { // the tool itself may have applied them
+		if !slices.Contains(own, m) && !slices.Contains(later, m) && !s.hasRunBefore(m, request) {
 			later = append(later, m)
 		}
 	}
@@ -120,12 +113,50 @@ func (s Status) PlanUndo(request int64, from string) ([]Step, error) {
 		}
 	}
 
+	others := ops.Filter(applied, func(m Migration) bool { return !slices.Contains(own, m) })
 	steps, err := s.buildDownSteps(slices.Concat(own, others), len(own))
 	if err != nil {
 		return nil, err
 	}
 	steps[0].From = s.CurrentVersion // a file may have run after one with a higher version
+	if s.Tool.Definition().StoresOnlyVersion {
+		steps[len(steps)-1].To = from // the folder may lack that version
+	}
 	return steps, nil
+}
+
+// findRunAndLaterSteps returns the applied migrations of a request, and those that dbbot has run since. Both begin with
+// the newest. Only the last run with the number counts, because a new state database uses the numbers again.
+func (s Status) findRunAndLaterSteps(applied []Migration, request int64) (own, later []Migration) {
+	for _, step := range s.ListLastUpSteps() {
+		if step.Request != request && len(own) > 0 {
+			break
+		}
+
+		m, isApplied := ops.Find(applied, func(m Migration) bool { return s.isRecordOf(step, m) })
+		switch {
+		case !isApplied:
+		case step.Request == request:
+			own = append(own, m)
+		default:
+			later = append(later, m)
+		}
+	}
+	return own, later
+}
+
+// listAppliedAbove returns the applied migrations that follow the version at which a run began. If that is no longer
+// among them, it returns those that follow the run's first file.
+func (s Status) listAppliedAbove(applied, own []Migration, from string) []Migration {
+	if from == "" {
+		return applied
+	}
+
+	end := slices.IndexFunc(applied, func(m Migration) bool { return s.RecordedVersion(m) == from })
+	if end < 0 {
+		end = slices.Index(applied, own[len(own)-1])
+	}
+	return applied[:end]
 }
 
 // isRecordOf also recognizes a migration that the folder lacks, whose name may be only its version.

@@ -1,0 +1,217 @@
+package apply
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/testkit"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+)
+
+// undoFormats has the tool of each kind of folder. Those of Drizzle have the names of drizzleVersions.
+var undoFormats = map[string]migrate.Tool{
+	"prisma":         migrate.Prisma,
+	"stable":         migrate.Drizzle,
+	"one":            migrate.Drizzle,
+	"supabase":       migrate.Supabase,
+	"golang-migrate": migrate.GolangMigrate,
+	"goose":          migrate.Goose,
+	"dbmate":         migrate.Dbmate,
+}
+
+// undoFile is a migration in any format. reverse stands for what dbbot generates, and is not in the folder.
+type undoFile struct{ title, up, down, reverse string }
+
+// undoRun is what dbbot stores about a request that has applied files.
+type undoRun struct {
+	from     string
+	reversed []migrate.Migration
+}
+
+// undoProject is a database with a folder, whose files have numbers from 1 to 9.
+type undoProject struct {
+	*testing.T
+	format, url string
+	files       map[int]undoFile
+	runs        map[int64]undoRun
+	requests    int64
+}
+
+func newUndoProject(t *testing.T, format, url string) *undoProject {
+	return &undoProject{T: t, format: format, url: url, files: map[int]undoFile{}, runs: map[int64]undoRun{}}
+}
+
+// add adds files, each of which creates a table with its number.
+func (p *undoProject) add(numbers ...int) {
+	for _, n := range numbers {
+		p.files[n] = newTableFile(fmt.Sprint("t", n))
+	}
+}
+
+func newTableFile(table string) undoFile {
+	return undoFile{title: table, up: "CREATE TABLE " + table + " ();", reverse: "DROP TABLE " + table + ";"}
+}
+
+func (p *undoProject) writeFolder() migrate.Folder {
+	const version, firstMillisecond = "2026010100000", 1767225600123
+	all := fileContents{}
+	var entries []string
+	for i, n := range slices.Sorted(maps.Keys(p.files)) {
+		file := p.files[n]
+		name := fmt.Sprint(version, n, "_", file.title)
+		switch p.format {
+		case "prisma", "one":
+			all[name+"/migration.sql"] = file.up
+		case "stable":
+			tag := fmt.Sprintf("%04d_%s", n, file.title)
+			all[tag+".sql"] = file.up
+			const entry = `{"idx":%d,"version":"7","when":%d,"tag":"%s","breakpoints":true}`
+			entries = append(entries, fmt.Sprintf(entry, i, firstMillisecond+1000*int64(n), tag))
+		case "supabase":
+			all[name+".sql"] = file.up
+		case "golang-migrate":
+			all[name+".up.sql"] = file.up
+			all[name+".down.sql"] = file.down
+		case "goose":
+			all[name+".sql"] = "-- +goose Up\n" + file.up + "\n-- +goose Down\n" + file.down
+		case "dbmate":
+			all[name+".sql"] = "-- migrate:up\n" + file.up + "\n-- migrate:down\n" + file.down
+		}
+	}
+
+	if p.format == "stable" {
+		const journal = `{"version":"7","dialect":"postgresql","entries":[%s]}`
+		all["meta/_journal.json"] = fmt.Sprintf(journal, strings.Join(entries, ","))
+	}
+	return writeFolder(p, undoFormats[p.format], all)
+}
+
+func (p *undoProject) run(plan func(migrate.Status) ([]migrate.Step, error)) []FinishedStep {
+	p.Helper()
+	p.requests++
+	report, err := runMigrations(p, p.url, p.requests, p.writeFolder(), plan)
+	if err != nil {
+		p.Fatal(formatErrorChain(err))
+	}
+	return report.FinishedSteps
+}
+
+// migrate adds files, and lets dbbot apply all pending ones. It returns the number of the request.
+func (p *undoProject) migrate(numbers ...int) int64 {
+	p.Helper()
+	p.add(numbers...)
+	steps := p.run(planAllUp)
+
+	run := undoRun{from: steps[0].Step.From}
+	for _, step := range steps {
+		m := step.Step.Migration
+		hasTitle := func(f undoFile) bool { return strings.HasSuffix(m.Name, "_"+f.title) }
+		file, _ := ops.Find(slices.Collect(maps.Values(p.files)), hasTitle)
+		run.reversed = append(run.reversed, migrate.Migration{
+			Name:    m.Name,
+			Version: m.Version,
+			Up:      &migrate.File{Path: m.Up.Path, Sum: m.Up.Sum},
+			Down:    migrate.NewGeneratedFile(m.Name, file.reverse, file.reverse),
+		})
+	}
+	p.runs[p.requests] = run
+	return p.requests
+}
+
+// migrateLikeTool leaves what the tool itself leaves: rows in its history, but nothing in dbbot's record.
+func (p *undoProject) migrateLikeTool(numbers ...int) {
+	p.Helper()
+	request := p.migrate(numbers...)
+	clustertest.Exec(p, p.url, fmt.Sprintf("DELETE FROM %s WHERE request = %d", recordedStepsTable.sql(), request))
+}
+
+func (p *undoProject) planUndo(request int64) func(migrate.Status) ([]migrate.Step, error) {
+	return func(status migrate.Status) ([]migrate.Step, error) {
+		run := p.runs[request]
+		return status.WithReverses(run.reversed).PlanUndo(request, run.from)
+	}
+}
+
+func (p *undoProject) undo(request int64) {
+	p.Helper()
+	p.run(p.planUndo(request))
+}
+
+func (p *undoProject) readStatus() migrate.Status {
+	p.Helper()
+	return readStatus(p, p.url, p.writeFolder())
+}
+
+// expectApplied checks that the history has exactly the files with these titles, and that only their tables exist.
+func (p *undoProject) expectApplied(want string) {
+	p.Helper()
+	const tablesSQL = `SELECT coalesce(string_agg(tablename, ' ' ORDER BY tablename), '') FROM pg_tables
+		WHERE schemaname = 'public' AND tablename ~ '^t\d'`
+	if tables := clustertest.QueryText(p, p.url, tablesSQL); tables != want {
+		p.Errorf("tables = %q, want %q", tables, want)
+	}
+	p.expectHistory(want)
+}
+
+func (p *undoProject) expectHistory(want string) {
+	p.Helper()
+	status := p.readStatus()
+	if applied := joinTitles(migrate.Names(status.Applied)); applied != want {
+		p.Errorf("applied = %q, want %q", applied, want)
+	}
+	if want == "" && status.CurrentVersion != "" {
+		p.Errorf("version = %s, want none", status.CurrentVersion)
+	}
+
+	differences := slices.Concat(status.Failed, status.MissingFromFolder, status.Edited, status.Faults, status.Notes)
+	if len(differences) > 0 {
+		p.Errorf("the status reports %q, want nothing", differences)
+	}
+}
+
+func joinTitles(names []string) string {
+	titles := ops.Map(names, func(name string) string { return name[strings.LastIndex(name, "_")+1:] })
+	return strings.Join(titles, " ")
+}
+
+// expectRefusal checks that an undo is refused because of the files with these titles.
+func (p *undoProject) expectRefusal(request int64, wantTitles ...string) {
+	p.Helper()
+	steps, err := p.planUndo(request)(p.readStatus())
+	if err == nil || !strings.Contains(err.Error(), "ran after it") {
+		p.Fatalf("got %d steps and %v, want a refusal because of %q", len(steps), err, wantTitles)
+	}
+
+	for _, file := range p.files {
+		if strings.Contains(err.Error(), "_"+file.title) != slices.Contains(wantTitles, file.title) {
+			p.Errorf("got %q, want it to name exactly %q", err, wantTitles)
+		}
+	}
+}
+
+// clear removes the tables and all histories, which is faster than a new database.
+func (p *undoProject) clear() {
+	clustertest.Exec(p, p.url,
+		"DROP SCHEMA IF EXISTS public, drizzle, supabase_migrations, dbbot_migrations CASCADE; CREATE SCHEMA public")
+}
+
+func (p *undoProject) runOwnTool() {
+	p.Helper()
+	folder := p.writeFolder()
+	if folder.Tool != migrate.Prisma {
+		testkit.FailOnError(p, runOwnTool(p.T, p.format, p.url, folder))
+		return
+	}
+
+	engine := startEngine(p)
+	engine.assertSameStatus(p.T, p.url, folder)
+	if answer := engine.runAction(p, p.url, folder, "deploy", ""); answer.Message != "" {
+		p.Fatalf("deploy: %+v", answer)
+	}
+	engine.assertSameStatus(p.T, p.url, folder)
+}
