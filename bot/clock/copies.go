@@ -68,8 +68,7 @@ type copyCleanup struct {
 func listRequestsWithExpiredCopies(
 	ctx context.Context, state StateDB, now time.Time,
 ) (byDatabase map[string][]approval.RequestID, _ error) {
-	filter := approval.Filter{States: finishedStates, Since: now.Add(-maxCleanupAge), Limit: 200}
-	requests, err := state.ListRequests(ctx, filter)
+	requests, err := listRequestsThatMayHaveCopies(ctx, state, now)
 
 	byDatabase = map[string][]approval.RequestID{}
 	for _, r := range requests {
@@ -82,6 +81,24 @@ func listRequestsWithExpiredCopies(
 		}
 	}
 	return byDatabase, err
+}
+
+// listRequestsThatMayHaveCopies asks for each command, because a week of scheduled backups alone can fill one list.
+func listRequestsThatMayHaveCopies(
+	ctx context.Context, state StateDB, now time.Time,
+) (all []approval.Request, _ error) {
+	paths := append(rows.ListCommandsWithUndoTables(),
+		command.MigrateUpInfo.Path, command.RewindLookInfo.Path, command.RewindLiveInfo.Path)
+
+	for _, path := range paths {
+		filter := approval.Filter{States: finishedStates, Command: path, Since: now.Add(-maxCleanupAge), Limit: 200}
+		requests, err := state.ListRequests(ctx, filter)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, requests...)
+	}
+	return all, nil
 }
 
 func mayHaveSavedRows(r approval.Request) bool {

@@ -1,8 +1,10 @@
 package clock
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -22,8 +24,10 @@ type finishedRequestStore struct {
 	entries  []audit.Entry
 }
 
-func (f *finishedRequestStore) ListRequests(context.Context, approval.Filter) ([]approval.Request, error) {
-	return f.requests, nil
+func (f *finishedRequestStore) ListRequests(_ context.Context, filter approval.Filter) ([]approval.Request, error) {
+	matches := func(r approval.Request) bool { return filter.Command == "" || r.Command == filter.Command }
+	found := ops.Filter(f.requests, matches)
+	return found[:min(len(found), cmp.Or(filter.Limit, 50))], nil
 }
 
 func (f *finishedRequestStore) RecordAuditEntry(_ context.Context, entry audit.Entry) error {
@@ -90,4 +94,23 @@ func TestExpiredTemporaryCopiesAreAuditedThenDeleted(t *testing.T) {
 	tick() // the copy is gone, and dbbot no longer looks for it
 	now = now.Add(time.Hour)
 	tick("list copies of reporting", "copy expired old", "delete old")
+}
+
+func TestSavedRowsExpireAfterAWeekAlsoBehindManyNewerRequests(t *testing.T) {
+	t.Parallel()
+	const day = 24 * time.Hour
+	now := time.Now()
+	newRequest := func(path, database string, age time.Duration) approval.Request {
+		return approval.Request{Command: path, EndedAt: now.Add(-age), Target: ops.Target{Database: database}}
+	}
+	backups := slices.Repeat([]approval.Request{newRequest(command.BackupNowInfo.Path, "orders", day)}, 300)
+	state := &finishedRequestStore{requests: append(backups,
+		newRequest(command.MigrateUpInfo.Path, "carts", 6*day),
+		newRequest(command.MigrateUpInfo.Path, "orders", 8*day),
+		newRequest(command.RunInfo.Path, "reporting", 8*day))}
+
+	expired, err := listRequestsWithExpiredCopies(t.Context(), state, now)
+	if got := slices.Sorted(maps.Keys(expired)); err != nil || !slices.Equal(got, []string{"orders", "reporting"}) {
+		t.Errorf("got %q and %v, want orders and reporting", got, err)
+	}
 }

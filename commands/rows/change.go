@@ -3,6 +3,7 @@ package rows
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 
@@ -30,7 +31,12 @@ func newRowChange[A any](
 }
 
 func MayHaveUndoTable(r approval.Request) bool {
-	return r.Command == command.RunInfo.Path || r.Command == command.UndoInfo.Path || r.Command == command.RestoreRowsInfo.Path
+	return slices.Contains(ListCommandsWithUndoTables(), r.Command)
+}
+
+// ListCommandsWithUndoTables returns the paths of the commands that change rows and save the old ones.
+func ListCommandsWithUndoTables() []string {
+	return []string{command.RunInfo.Path, command.UndoInfo.Path, command.RestoreRowsInfo.Path}
 }
 
 func (t Tools) createRecoveryPointAndRun(
