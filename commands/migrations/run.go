@@ -226,6 +226,7 @@ func (m migrationChange) endAndInspectOrphanedRun(
 	}
 	switch result.Outcome {
 	case apply.AllStepsDone:
+		m.tools.offerUndoOfOrphanedRun(ctx, &view, request, plan)
 		return command.ChangeDone, view, nil
 	case apply.NoStepDone:
 		return command.ChangeNotDone, view, nil

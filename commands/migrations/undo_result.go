@@ -79,17 +79,23 @@ func (t Tools) offerUndo(ctx context.Context, outcome *answer.View, recording un
 	if len(run.Files) > 0 || run.Reason != "" {
 		err = reverse.SaveRun(ctx, t.TaskRecords, request.Target.Database, run)
 	}
+	addUndoOffer(outcome, request, len(report.FinishedSteps), len(recording.steps), run, err)
+}
 
+// addUndoOffer adds the button, or why there is none. err is that of storing the run.
+func addUndoOffer(
+	outcome *answer.View, request approval.Request, finished, stepCount int, run reverse.Run, err error,
+) {
 	section := answer.Section{ID: "undo", Title: "Undo"}
 	switch {
 	case run.Reason != "":
-		section.Summary = answer.PlainText(describeObstacle(len(recording.steps), run.IrreversibleFile, run.Reason))
+		section.Summary = answer.PlainText(describeObstacle(stepCount, run.IrreversibleFile, run.Reason))
 	case err != nil:
 		section.Summary = answer.Textf("No Undo, because dbbot could not store the reverse: %s", answer.ErrorText(err))
 	default:
 		until := answer.MomentSpan(request.RequestedAt.Add(tablerows.UndoTTL))
 		section.Summary = answer.Textf("You can undo this until %v.", until)
-		if finished := len(report.FinishedSteps); finished < len(recording.steps) {
+		if finished < stepCount {
 			count := ops.FormatCount(finished, "finished migration")
 			section.Summary = answer.Textf("You can undo the %s until %v.", count, until)
 		}

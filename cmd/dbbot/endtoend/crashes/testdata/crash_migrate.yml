@@ -6,6 +6,7 @@ policy:
     run: [rows, upkeep, rights]
     read: {allow: [everyone]}
     change: {allow: [engineers]}
+    destroy: {allow: [engineers]}
 state: {url: "${DBBOT_STATE_URL}"}
 redis: {url: "${REDIS_URL}"}
 audit: {key: "${DBBOT_AUDIT_KEY}"}
