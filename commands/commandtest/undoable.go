@@ -20,6 +20,6 @@ func NewUndoableMigration(id approval.RequestID) approval.Request {
 		RequestedAt: now,
 		StartedAt:   now,
 		EndedAt:     now,
-		Result:      &ops.RequestResult{CanUndoRows: true},
+		Result:      &ops.RequestResult{CanUndoMigration: true},
 	}
 }
