@@ -75,7 +75,8 @@ func TestUndoWithoutRowFixesNeedsApprovalsOfMigrateDownAndExpires(t *testing.T) 
 		"the shop says 6 to: SELECT sum(cents)::text FROM carts")
 
 	const termsSQL = "SELECT concat_ws(', ', command, risk, terms_within) FROM dbbot.requests WHERE id = 3"
-	if got, want := clustertest.QueryText(t, c.World.State, termsSQL), "migrate down, destroy, 00:15:00"; got != want {
+	const want = "migrate down, destroy, 00:15:00"
+	if got := clustertest.QueryText(t, c.World.State, termsSQL); got != want {
 		t.Errorf("the request has %s, want %s", got, want)
 	}
 

@@ -47,9 +47,9 @@ func newUndoProject(t *testing.T, format, url string) *undoProject {
 }
 
 // add adds files, each of which creates a table with its number.
-func (p *undoProject) add(numbers ...int) {
+func (u *undoProject) add(numbers ...int) {
 	for _, n := range numbers {
-		p.files[n] = newTableFile(fmt.Sprint("t", n))
+		u.files[n] = newTableFile(fmt.Sprint("t", n))
 	}
 }
 
@@ -57,14 +57,15 @@ func newTableFile(table string) undoFile {
 	return undoFile{title: table, up: "CREATE TABLE " + table + " ();", reverse: "DROP TABLE " + table + ";"}
 }
 
-func (p *undoProject) writeFolder() migrate.Folder {
-	const version, firstMillisecond = "2026010100000", 1767225600123
+func (u *undoProject) writeFolder() migrate.Folder {
+	const version = "2026010100000"
+	const firstMillisecond = 1767225600123
 	all := fileContents{}
 	var entries []string
-	for i, n := range slices.Sorted(maps.Keys(p.files)) {
-		file := p.files[n]
+	for i, n := range slices.Sorted(maps.Keys(u.files)) {
+		file := u.files[n]
 		name := fmt.Sprint(version, n, "_", file.title)
-		switch p.format {
+		switch u.format {
 		case "prisma", "one":
 			all[name+"/migration.sql"] = file.up
 		case "stable":
@@ -84,34 +85,34 @@ func (p *undoProject) writeFolder() migrate.Folder {
 		}
 	}
 
-	if p.format == "stable" {
+	if u.format == "stable" {
 		const journal = `{"version":"7","dialect":"postgresql","entries":[%s]}`
 		all["meta/_journal.json"] = fmt.Sprintf(journal, strings.Join(entries, ","))
 	}
-	return writeFolder(p, undoFormats[p.format], all)
+	return writeFolder(u, undoFormats[u.format], all)
 }
 
-func (p *undoProject) run(plan func(migrate.Status) ([]migrate.Step, error)) []FinishedStep {
-	p.Helper()
-	p.requests++
-	report, err := runMigrations(p, p.url, p.requests, p.writeFolder(), plan)
+func (u *undoProject) run(plan func(migrate.Status) ([]migrate.Step, error)) []FinishedStep {
+	u.Helper()
+	u.requests++
+	report, err := runMigrations(u, u.url, u.requests, u.writeFolder(), plan)
 	if err != nil {
-		p.Fatal(formatErrorChain(err))
+		u.Fatal(formatErrorChain(err))
 	}
 	return report.FinishedSteps
 }
 
 // migrate adds files, and lets dbbot apply all pending ones. It returns the number of the request.
-func (p *undoProject) migrate(numbers ...int) int64 {
-	p.Helper()
-	p.add(numbers...)
-	steps := p.run(planAllUp)
+func (u *undoProject) migrate(numbers ...int) int64 {
+	u.Helper()
+	u.add(numbers...)
+	steps := u.run(planAllUp)
 
 	run := undoRun{from: steps[0].Step.From}
 	for _, step := range steps {
 		m := step.Step.Migration
 		hasTitle := func(f undoFile) bool { return strings.HasSuffix(m.Name, "_"+f.title) }
-		file, _ := ops.Find(slices.Collect(maps.Values(p.files)), hasTitle)
+		file, _ := ops.Find(slices.Collect(maps.Values(u.files)), hasTitle)
 		run.reversed = append(run.reversed, migrate.Migration{
 			Name:    m.Name,
 			Version: m.Version,
@@ -119,58 +120,58 @@ func (p *undoProject) migrate(numbers ...int) int64 {
 			Down:    migrate.NewGeneratedFile(m.Name, file.reverse, file.reverse),
 		})
 	}
-	p.runs[p.requests] = run
-	return p.requests
+	u.runs[u.requests] = run
+	return u.requests
 }
 
 // migrateLikeTool leaves what the tool itself leaves: rows in its history, but nothing in dbbot's record.
-func (p *undoProject) migrateLikeTool(numbers ...int) {
-	p.Helper()
-	request := p.migrate(numbers...)
-	clustertest.Exec(p, p.url, fmt.Sprintf("DELETE FROM %s WHERE request = %d", recordedStepsTable.sql(), request))
+func (u *undoProject) migrateLikeTool(numbers ...int) {
+	u.Helper()
+	request := u.migrate(numbers...)
+	clustertest.Exec(u, u.url, fmt.Sprintf("DELETE FROM %s WHERE request = %d", recordedStepsTable.sql(), request))
 }
 
-func (p *undoProject) planUndo(request int64) func(migrate.Status) ([]migrate.Step, error) {
+func (u *undoProject) planUndo(request int64) func(migrate.Status) ([]migrate.Step, error) {
 	return func(status migrate.Status) ([]migrate.Step, error) {
-		run := p.runs[request]
+		run := u.runs[request]
 		return status.WithReverses(run.reversed).PlanUndo(request, run.from)
 	}
 }
 
-func (p *undoProject) undo(request int64) {
-	p.Helper()
-	p.run(p.planUndo(request))
+func (u *undoProject) undo(request int64) {
+	u.Helper()
+	u.run(u.planUndo(request))
 }
 
-func (p *undoProject) readStatus() migrate.Status {
-	p.Helper()
-	return readStatus(p, p.url, p.writeFolder())
+func (u *undoProject) readStatus() migrate.Status {
+	u.Helper()
+	return readStatus(u, u.url, u.writeFolder())
 }
 
 // expectApplied checks that the history has exactly the files with these titles, and that only their tables exist.
-func (p *undoProject) expectApplied(want string) {
-	p.Helper()
+func (u *undoProject) expectApplied(want string) {
+	u.Helper()
 	const tablesSQL = `SELECT coalesce(string_agg(tablename, ' ' ORDER BY tablename), '') FROM pg_tables
 		WHERE schemaname = 'public' AND tablename ~ '^t\d'`
-	if tables := clustertest.QueryText(p, p.url, tablesSQL); tables != want {
-		p.Errorf("tables = %q, want %q", tables, want)
+	if tables := clustertest.QueryText(u, u.url, tablesSQL); tables != want {
+		u.Errorf("tables = %q, want %q", tables, want)
 	}
-	p.expectHistory(want)
+	u.expectHistory(want)
 }
 
-func (p *undoProject) expectHistory(want string) {
-	p.Helper()
-	status := p.readStatus()
+func (u *undoProject) expectHistory(want string) {
+	u.Helper()
+	status := u.readStatus()
 	if applied := joinTitles(migrate.Names(status.Applied)); applied != want {
-		p.Errorf("applied = %q, want %q", applied, want)
+		u.Errorf("applied = %q, want %q", applied, want)
 	}
 	if want == "" && status.CurrentVersion != "" {
-		p.Errorf("version = %s, want none", status.CurrentVersion)
+		u.Errorf("version = %s, want none", status.CurrentVersion)
 	}
 
 	differences := slices.Concat(status.Failed, status.MissingFromFolder, status.Edited, status.Faults, status.Notes)
 	if len(differences) > 0 {
-		p.Errorf("the status reports %q, want nothing", differences)
+		u.Errorf("the status reports %q, want nothing", differences)
 	}
 }
 
@@ -180,38 +181,38 @@ func joinTitles(names []string) string {
 }
 
 // expectRefusal checks that an undo is refused because of the files with these titles.
-func (p *undoProject) expectRefusal(request int64, wantTitles ...string) {
-	p.Helper()
-	steps, err := p.planUndo(request)(p.readStatus())
+func (u *undoProject) expectRefusal(request int64, wantTitles ...string) {
+	u.Helper()
+	steps, err := u.planUndo(request)(u.readStatus())
 	if err == nil || !strings.Contains(err.Error(), "ran after it") {
-		p.Fatalf("got %d steps and %v, want a refusal because of %q", len(steps), err, wantTitles)
+		u.Fatalf("got %d steps and %v, want a refusal because of %q", len(steps), err, wantTitles)
 	}
 
-	for _, file := range p.files {
+	for _, file := range u.files {
 		if strings.Contains(err.Error(), "_"+file.title) != slices.Contains(wantTitles, file.title) {
-			p.Errorf("got %q, want it to name exactly %q", err, wantTitles)
+			u.Errorf("got %q, want it to name exactly %q", err, wantTitles)
 		}
 	}
 }
 
 // clear removes the tables and all histories, which is faster than a new database.
-func (p *undoProject) clear() {
-	clustertest.Exec(p, p.url,
+func (u *undoProject) clear() {
+	clustertest.Exec(u, u.url,
 		"DROP SCHEMA IF EXISTS public, drizzle, supabase_migrations, dbbot_migrations CASCADE; CREATE SCHEMA public")
 }
 
-func (p *undoProject) runOwnTool() {
-	p.Helper()
-	folder := p.writeFolder()
+func (u *undoProject) runOwnTool() {
+	u.Helper()
+	folder := u.writeFolder()
 	if folder.Tool != migrate.Prisma {
-		testkit.FailOnError(p, runOwnTool(p.T, p.format, p.url, folder))
+		testkit.FailOnError(u, runOwnTool(u.T, u.format, u.url, folder))
 		return
 	}
 
-	engine := startEngine(p)
-	engine.assertSameStatus(p.T, p.url, folder)
-	if answer := engine.runAction(p, p.url, folder, "deploy", ""); answer.Message != "" {
-		p.Fatalf("deploy: %+v", answer)
+	engine := startEngine(u)
+	engine.assertSameStatus(u.T, u.url, folder)
+	if answer := engine.runAction(u, u.url, folder, "deploy", ""); answer.Message != "" {
+		u.Fatalf("deploy: %+v", answer)
 	}
-	engine.assertSameStatus(p.T, p.url, folder)
+	engine.assertSameStatus(u.T, u.url, folder)
 }

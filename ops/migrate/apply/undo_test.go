@@ -153,9 +153,9 @@ func TestUndoKeepsOtherFilesIfVersionsAreOutOfOrder(t *testing.T) {
 	})
 }
 
-func (p *undoProject) skipIfOlderFilesNeverRun() {
-	if undoFormats[p.format] == migrate.GolangMigrate {
-		p.Skip("golang-migrate never runs an older file")
+func (u *undoProject) skipIfOlderFilesNeverRun() {
+	if undoFormats[u.format] == migrate.GolangMigrate {
+		u.Skip("golang-migrate never runs an older file")
 	}
 }
 
