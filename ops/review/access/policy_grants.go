@@ -8,13 +8,11 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/review/lint/safersql"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
-
-// providerSchemas have tables on which Supabase grants the privileges itself.
-var providerSchemas = []string{"auth", "storage", "realtime", "cron"}
 
 // neededGrant is a privilege that a policy asks for, and that its role lacks.
 type neededGrant struct {
@@ -28,7 +26,8 @@ type neededGrant struct {
 func (r *review) checkGrantsOfPolicies(o changedObject) (hasWarned bool) {
 	schemaName, _ := schema.SplitKey(o.Key)
 	hasUnknownGrants := r.State.Tables == nil && o.After.FormerKey != "" && schemaName != "public"
-	if hasUnknownGrants || slices.Contains(slices.Concat(providerSchemas, privateSchemas), schemaName) {
+	isGrantedBySupabase := ownership.IsServiceSchema(schemaName) || schemaName == ownership.CronSchema
+	if hasUnknownGrants || isGrantedBySupabase || slices.Contains(privateSchemas, schemaName) {
 		return false
 	}
 
