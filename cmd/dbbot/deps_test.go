@@ -172,9 +172,10 @@ var sharedAdapters = []string{
 // foldersBelow has the folders of ops on which a folder builds. It may import all their packages.
 var foldersBelow = map[string][]string{
 	"ops/alarm":    {"ops/problem"},
-	"ops/review":   {"ops/migrate"},
+	"ops/reverse":  {"ops/tablerows"},
+	"ops/review":   {"ops/migrate", "ops/reverse"},
 	"ops/release":  {"ops/migrate", "ops/review"},
-	"ops/migrator": {"ops/migrate", "ops/review", "ops/tablerows"},
+	"ops/migrator": {"ops/migrate", "ops/reverse", "ops/review", "ops/tablerows"},
 }
 
 const (
@@ -326,6 +327,9 @@ func TestImportRulesRefuseOnlyForbiddenImports(t *testing.T) {
 		{"ops/redis", "ops/coordination", false, true},
 		{"ops/migrator", "ops/review/rehearse", false, false},
 		{"ops/migrate/apply", "ops/review/lint", false, true},
+		{"ops/migrate/apply", "ops/reverse", false, true},
+		{"ops/reverse", "ops/review/rehearse", false, true},
+		{"ops/tablerows", "ops/reverse", false, true},
 		{"ops/review/rehearse", "ops/backup/restore", false, true},
 		{"ops/backup", "ops/migrate", false, false},
 		{"ops/postgres", "ops/migrate/apply", false, true},
