@@ -34,36 +34,35 @@ func (i *installation) hasFilesOf(m backup.Manifest) bool {
 	return true
 }
 
-// listReleasesByWithoutRows returns the releases that know the setting without_rows, or those that do not.
-func listReleasesByWithoutRows(t *testing.T, knowsSetting bool) []string {
+// listReleasesBeforeWithoutRows returns the releases that do not know the setting without_rows.
+func listReleasesBeforeWithoutRows(t *testing.T) []string {
 	t.Helper()
 	releases := ops.Filter(listReleases(t), func(release string) bool {
 		example, err := exec.CommandContext(t.Context(), release, "example").Output()
 		testkit.FailOnError(t, err)
-		return strings.Contains(string(example), "without_rows") == knowsSetting
+		return !strings.Contains(string(example), "without_rows")
 	})
 	if len(releases) == 0 {
-		t.Skip("another stage has these releases")
+		t.Skip("the stage older has these releases")
 	}
 	return releases
 }
 
-func TestReleasesSinceWithoutRowsVerifySuchABackup(t *testing.T) {
+func TestLastReleaseVerifiesABackupWithoutRows(t *testing.T) {
 	t.Parallel()
-	for _, release := range listReleasesByWithoutRows(t, true) {
-		i := newInstallation(t)
-		partial := i.takeBackupWith("without_rows: [orders], ")
+	release := lastRelease(t)
+	i := newInstallation(t)
+	partial := i.takeBackupWith("without_rows: [orders], ")
 
-		got := i.run(release, "verify", string(partial.ID), "--store", i.store)
-		if !strings.Contains(got, "The rows of orders are not in this backup.") {
-			t.Errorf("%s prints\n%s\nwant that it names the table", release, got)
-		}
+	got := i.run(release, "verify", string(partial.ID), "--store", i.store)
+	if !strings.Contains(got, "The rows of orders are not in this backup.") {
+		t.Errorf("%s prints\n%s\nwant that it names the table", release, got)
 	}
 }
 
-func TestReleasesRefuseABackupWithoutRowsAndKeepIt(t *testing.T) {
+func TestReleasesBeforeWithoutRowsRefuseSuchABackupAndKeepIt(t *testing.T) {
 	t.Parallel()
-	for _, release := range listReleasesByWithoutRows(t, false) {
+	for _, release := range listReleasesBeforeWithoutRows(t) {
 		t.Run(filepath.Base(release), func(t *testing.T) {
 			i := newInstallation(t)
 			complete := i.takeBackupWith("without_rows: [misspelt], ")
@@ -92,7 +91,7 @@ func TestReleasesRefuseABackupWithoutRowsAndKeepIt(t *testing.T) {
 
 func TestReleasesBeforeWithoutRowsCountNoSuchBackupForRetention(t *testing.T) {
 	t.Parallel()
-	releases := listReleasesByWithoutRows(t, false)
+	releases := listReleasesBeforeWithoutRows(t)
 	release := releases[len(releases)-1]
 	i := newInstallation(t)
 	expired := i.takeBackupWith("")

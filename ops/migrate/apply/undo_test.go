@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"maps"
 	"strings"
 	"testing"
 
@@ -11,8 +12,19 @@ import (
 
 // runInEachFormat runs the cases with each kind of folder. Each begins with an empty database.
 func runInEachFormat(t *testing.T, cases map[string]func(*undoProject)) {
+	runInFormats(t, undoFormats, cases)
+}
+
+// runInFormatsThatRunOlderFiles leaves out golang-migrate, which never runs an older file.
+func runInFormatsThatRunOlderFiles(t *testing.T, cases map[string]func(*undoProject)) {
+	formats := maps.Clone(undoFormats)
+	delete(formats, "golang-migrate")
+	runInFormats(t, formats, cases)
+}
+
+func runInFormats(t *testing.T, formats map[string]migrate.Tool, cases map[string]func(*undoProject)) {
 	t.Parallel()
-	for format := range undoFormats {
+	for format := range formats {
 		t.Run(format, func(t *testing.T) {
 			t.Parallel()
 			url := clustertest.NewDatabase(t)
@@ -125,21 +137,25 @@ func TestUndoWorksAfterEditOfAppliedFile(t *testing.T) {
 
 func TestUndoKeepsOtherFilesIfVersionsAreOutOfOrder(t *testing.T) {
 	testkit.SkipIfShort(t)
-	runInEachFormat(t, map[string]func(*undoProject){
+	runInFormatsThatRunOlderFiles(t, map[string]func(*undoProject){
 		"an older and a newer file ran": func(p *undoProject) {
-			p.skipIfOlderFilesNeverRun()
 			p.migrateLikeTool(1, 3)
 			p.undo(p.migrate(2, 4))
 			p.expectApplied("t1 t3")
 		},
 		"an older file ran, and was reverted": func(p *undoProject) {
-			p.skipIfOlderFilesNeverRun()
 			p.migrate(1, 3)
 			request := p.migrate(2)
 			delete(p.files, 2)
 			p.undo(request)
 			p.expectApplied("t1 t3")
 		},
+	})
+}
+
+func TestUndoKeepsOlderFilePending(t *testing.T) {
+	testkit.SkipIfShort(t)
+	runInEachFormat(t, map[string]func(*undoProject){
 		"an older file has not run": func(p *undoProject) {
 			p.migrate(1)
 			request := p.migrate(3)
@@ -151,12 +167,6 @@ func TestUndoKeepsOtherFilesIfVersionsAreOutOfOrder(t *testing.T) {
 			p.expectApplied("t1 t2 t3")
 		},
 	})
-}
-
-func (u *undoProject) skipIfOlderFilesNeverRun() {
-	if undoFormats[u.format] == migrate.GolangMigrate {
-		u.Skip("golang-migrate never runs an older file")
-	}
 }
 
 // golang-migrate's history has only one version, so the folder cannot tell which one came before.
@@ -196,8 +206,13 @@ func TestUndoIsRefusedWithNamesOfLaterFiles(t *testing.T) {
 			p.migrateLikeTool(2)
 			p.expectRefusal(request, "t2")
 		},
-		"they have lower versions": func(p *undoProject) {
-			p.skipIfOlderFilesNeverRun()
+	})
+}
+
+func TestUndoRefusesAfterLaterFilesWithLowerVersions(t *testing.T) {
+	testkit.SkipIfShort(t)
+	runInFormatsThatRunOlderFiles(t, map[string]func(*undoProject){
+		"dbbot and the tool ran them": func(p *undoProject) {
 			p.migrate(1, 3)
 			request := p.migrate(5)
 			p.migrate(2)
