@@ -93,8 +93,12 @@ func TestOpenRequestWithoutRecordStaysValidAndGetsOne(t *testing.T) {
 	}
 
 	record, err := oldercode.Records.Read(t.Context(), team.tools.TaskRecords, "orders")
-	if got := record.Value.Reviews; err != nil || len(got) != 1 || len(got[0].Harms) != 1 {
-		t.Errorf("got %+v, %v, want the lost key", got, err)
+	got := record.Value.Reviews
+	if err != nil || len(got) != 1 || len(got[0].Harms) != 2 {
+		t.Fatalf("got %+v, %v, want one review with two harms", got, err)
+	}
+	if got[0].Harms[0].Name != "tags_code_key" || got[0].Harms[1].Name != "tidy_up" {
+		t.Errorf("got %+v, want the lost key, and the function that needs it", got[0].Harms)
 	}
 }
 
