@@ -136,5 +136,5 @@ func (s *session) Rehearse(ctx context.Context, steps []lint.ParsedStep, origin 
 }
 
 func canBeReversed(steps []lint.ParsedStep) bool {
-	return !steps[0].Step.Down && !steps[0].Step.File().IsOfPrisma8
+	return len(steps) > 0 && !steps[0].Step.Down && !steps[0].Step.File().IsOfPrisma8
 }
