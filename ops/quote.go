@@ -10,3 +10,11 @@ func QuoteLiteral(text string) string {
 	}
 	return quoted
 }
+
+// UnquoteName returns the name that one SQL identifier stands for. It does not change the letter case.
+func UnquoteName(name string) string {
+	if inner, isQuoted := strings.CutPrefix(name, `"`); isQuoted {
+		return strings.ReplaceAll(strings.TrimSuffix(inner, `"`), `""`, `"`)
+	}
+	return name
+}

@@ -19,6 +19,10 @@ import (
 
 func isGenerated(s apply.PreparedStep) bool { return s.Step.File().IsGenerated }
 
+func areAllGenerated(steps []apply.PreparedStep) bool {
+	return len(ops.Filter(steps, isGenerated)) == len(steps)
+}
+
 // adaptReviewToUndo replaces the linter's losses in generated steps by the rows that were written since. What else
 // these steps drop or overwrite is the migration's own work. Nobody can edit them, so they get no advice.
 func (m *migrationPreview) adaptReviewToUndo() {
@@ -49,8 +53,7 @@ func (m *migrationPreview) adaptReviewToUndo() {
 	}
 	m.ReplaceFindings(findings)
 
-	hasOwnDownFile := slices.ContainsFunc(m.steps, func(s apply.PreparedStep) bool { return !isGenerated(s) })
-	m.mayOverwrite = m.mayOverwrite && hasOwnDownFile
+	m.mayOverwrite = m.mayOverwrite && !areAllGenerated(m.steps)
 }
 
 // isAboutSavedValues is true for a finding about the statements that return values, unless they would fail or wait.

@@ -36,7 +36,7 @@ func (s storedReverses) find(name string) (_ reverse.Run, _ reverse.StoredFile, 
 // undoPreview is what a plan knows about its generated steps. It is zero if there are none.
 type undoPreview struct {
 	stored  storedReverses
-	since   reverse.Since
+	since   reverse.LaterWrites
 	choices reverse.Choices
 
 	breaksNewerCode bool // it drops, renames or requires something
@@ -72,7 +72,7 @@ func (t Tools) chooseUndoSteps(
 		return steps, nil
 	}
 	m.undo = undoPreview{stored: stored}
-	readSince := tablerows.StoreResult(&m.undo.since, reverse.ReadSince(history, reverses))
+	readSince := tablerows.StoreResult(&m.undo.since, reverse.ReadLaterWrites(history, reverses))
 	if _, err := session.RunReadOnly(ctx, readSince); err != nil {
 		return nil, err
 	}

@@ -2,7 +2,6 @@ package migrations
 
 import (
 	"context"
-	"slices"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/requests"
@@ -110,7 +109,7 @@ func addUndoOffer(
 func (t Tools) addUndoCheck(
 	ctx context.Context, outcome *answer.View, database string, stored storedReverses, prepared []apply.PreparedStep,
 ) {
-	if slices.ContainsFunc(prepared, func(s apply.PreparedStep) bool { return !isGenerated(s) }) {
+	if !areAllGenerated(prepared) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), outcomeReadTimeout)

@@ -17,7 +17,7 @@ import (
 )
 
 // chooseValues asks for a value if a required column returns to rows that are newer than the migration.
-func chooseValues(since reverse.Since, wanted wantedSteps) (choices reverse.Choices, _ error) {
+func chooseValues(since reverse.LaterWrites, wanted wantedSteps) (choices reverse.Choices, _ error) {
 	choices.AppliesDeletions = len(since.Orphans) > 0
 	typed, err := parseAssignments(wanted.assignments)
 	if err != nil {

@@ -72,7 +72,7 @@ func (g generator) changeCopyBack(ctx context.Context, file File) error {
 	// The copy has other OIDs than file.After if the reverse of a later file has created objects again.
 	current := file.After
 	var err error
-	if len(g.reverse.First) > 0 || !file.isLast {
+	if len(g.reverse.First) > 0 || !file.IsLast {
 		if current, err = Read(ctx, g.conn, g.history); err != nil {
 			return err
 		}

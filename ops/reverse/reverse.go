@@ -65,8 +65,7 @@ type File struct {
 	WrittenTables   []uint32 // OIDs
 	ExclusiveTables []uint32 // the file blocks their readers
 	HasDownFile     bool     // it needs no reverse, but the copy must get past it
-
-	isLast bool
+	IsLast          bool     // nothing has changed the copy since the file
 }
 
 // Set has the reverses of a run's files. An undo goes newest first, so no file before an obstacle has one.
@@ -92,11 +91,8 @@ func (s Set) WithObstacle(step int, reason string) Set {
 }
 
 // Prepare returns the reverse of a file, for a copy that has the objects of file.After. Afterwards the copy has those
-// of file.Before. isLast says that nothing has changed the copy since the file. The message of an *ops.Error says why
-// there is no reverse.
-func Prepare(
-	ctx context.Context, conn *pgx.Conn, history toolhistory.TableName, file File, isLast bool,
-) (*Reverse, error) {
+// of file.Before. The message of an *ops.Error says why there is no reverse.
+func Prepare(ctx context.Context, conn *pgx.Conn, history toolhistory.TableName, file File) (*Reverse, error) {
 	r := &Reverse{}
 	if !file.HasDownFile {
 		if err := r.planValues(file); err != nil {
@@ -104,7 +100,6 @@ func Prepare(
 		}
 	}
 
-	file.isLast = isLast
 	r.ChangedKeys = listChangedKeys(file.Before, file.After)
 	r.AddedKeys = ops.Filter(listDifferences(file.Before, file.After), func(key string) bool {
 		return file.Before[key] == nil

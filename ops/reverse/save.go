@@ -49,8 +49,8 @@ const writesSQL = `SELECT /* dbbot */ coalesce(json_object_agg(oid, json_build_o
 		current_setting('track_counts') AS is_counted
 	FROM pg_class WHERE relkind = 'r' AND relpersistence <> 't' AND (oid >= 16384 OR relname = 'pg_largeobject')`
 
-func (s *saver) listNames() []string {
-	return ops.Map(s.Tables, func(t SavedTable) string { return t.Name })
+func (r *Reverse) listNames() []string {
+	return ops.Map(r.Tables, func(t SavedTable) string { return t.Name })
 }
 
 // begin needs one round trip from its first lock on.
@@ -98,7 +98,7 @@ func (r *Reverse) CheckTables(ctx context.Context, database connect.Reader) erro
 			coalesce(min(name) FILTER (WHERE row_security_active(oid) OR NOT has_table_privilege(oid, 'SELECT')), '')
 		FROM unnest($1::text[]) name, LATERAL (SELECT to_regclass(name)::oid AS oid) found`
 
-	names := ops.Map(r.Tables, func(t SavedTable) string { return t.Name })
+	names := r.listNames()
 	if len(names) == 0 {
 		return nil
 	}
@@ -257,14 +257,7 @@ func buildObjectSQL(columns []SavedColumn, value func(SavedColumn) string) strin
 	return fmt.Sprintf("jsonb_object(ARRAY[%s]::text[], ARRAY[%s]::text[])", names, joinMapped(columns, ", ", value))
 }
 
-func (s SavedColumn) unquoteName() string {
-	if !strings.HasPrefix(s.Name, `"`) {
-		return s.Name
-	}
-	return strings.ReplaceAll(s.Name[1:len(s.Name)-1], `""`, `"`)
-}
-
-func (s SavedColumn) buildFieldSQL() string { return ops.QuoteLiteral(s.unquoteName()) }
+func (s SavedColumn) buildFieldSQL() string { return ops.QuoteLiteral(ops.UnquoteName(s.Name)) }
 
 // summarize reads what the undo table has. It needs no lock on the application's tables.
 func (s *saver) summarize(ctx context.Context, conn *pgx.Conn) error {

@@ -126,8 +126,9 @@ func chooseKey(before Reading, table *object, columns []*object, later map[strin
 
 func listForeignKeys(before Reading, table *object) []ForeignKey {
 	findColumns := func(oid uint32, numbers []int) (tableName string, names []string) {
+		columns := listColumns(before, oid)
 		for _, number := range numbers {
-			column, _ := ops.Find(listColumns(before, oid), func(c *object) bool { return c.Number == number })
+			column, _ := ops.Find(columns, func(c *object) bool { return c.Number == number })
 			if column != nil { // nil for the table of an extension
 				tableName = column.Facts.Table
 				names = append(names, column.Name)

@@ -177,14 +177,14 @@ func (s *shop) listReversesNewestFirst() (all []*reverse.Reverse) {
 	return all
 }
 
-func (s *shop) readSince() (since reverse.Since, _ error) {
-	read := reverse.ReadSince(s.recorders[0].History(), s.listReversesNewestFirst())
+func (s *shop) readSince() (since reverse.LaterWrites, _ error) {
+	read := reverse.ReadLaterWrites(s.recorders[0].History(), s.listReversesNewestFirst())
 	_, err := s.service.RunReadOnly(s.t.Context(), "shop", tablerows.StoreResult(&since, read))
 	return since, err
 }
 
 // undo undoes the last run.
-func (s *shop) undo(values map[string]string) reverse.Since {
+func (s *shop) undo(values map[string]string) reverse.LaterWrites {
 	s.t.Helper()
 	since, err := s.readSince()
 	testkit.FailOnError(s.t, err)

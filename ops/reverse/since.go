@@ -17,8 +17,8 @@ import (
 // countTimeoutSQL limits each count, because people wait for an undo during an outage.
 const countTimeoutSQL = "SET LOCAL statement_timeout = '5s'"
 
-// Since says what the application has written since some files ran.
-type Since struct {
+// LaterWrites says what the application has written since some files ran.
+type LaterWrites struct {
 	Destroyed []Count // in new tables and columns, which the undo drops
 	Kept      []Count // later edits and deletions of saved rows
 	NewRows   []Count // they have no saved value for a dropped column
@@ -37,19 +37,21 @@ type Count struct {
 	IsDeleted  bool // an orphan does not return; otherwise it loses its reference
 }
 
-// ReadSince returns a function for a read-only transaction. The reverses are sorted newest first. The function returns
-// an *ops.Error if they no longer fit the database.
-func ReadSince(history toolhistory.TableName, reverses []*Reverse) func(context.Context, *pgx.Conn) (Since, error) {
-	return func(ctx context.Context, tx *pgx.Conn) (Since, error) {
+// ReadLaterWrites returns a function for a read-only transaction. The reverses are sorted newest first. The function
+// returns an *ops.Error if they no longer fit the database.
+func ReadLaterWrites(
+	history toolhistory.TableName, reverses []*Reverse,
+) func(context.Context, *pgx.Conn) (LaterWrites, error) {
+	return func(ctx context.Context, tx *pgx.Conn) (LaterWrites, error) {
 		if err := checkUnchanged(ctx, tx, history, reverses); err != nil {
-			return Since{}, err
+			return LaterWrites{}, err
 		}
 
 		ids := joinMapped(reverses, ", ", func(r *Reverse) string { return ops.QuoteLiteral(r.TransactionID) })
 		c := &counter{tx: tx, isLaterSQL: "t.xmin::text NOT IN (" + ids + ")"}
 		settingsSQL := connect.TransactionSettingsSQL(textSettings)
 		if err := connect.ExecScript(ctx, tx, settingsSQL, countTimeoutSQL); err != nil {
-			return Since{}, err
+			return LaterWrites{}, err
 		}
 
 		for _, r := range slices.Backward(reverses) {
@@ -128,7 +130,7 @@ func FindRemainingDifference(
 type counter struct {
 	tx         *pgx.Conn
 	isLaterSQL string // t was written after the files
-	since      Since
+	since      LaterWrites
 	err        error
 }
 

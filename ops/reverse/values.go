@@ -74,7 +74,7 @@ func (r *Reverse) listRowStatements(choices Choices) []string {
 	}
 	writes = append(writes, completions...)
 	if len(writes) > 0 && len(enables)+len(r.Last) > 0 { // ALTER TABLE refuses a table with a pending check
-		writes = append(writes, "SET CONSTRAINTS ALL IMMEDIATE")
+		writes = append(writes, runDeferredSQL)
 	}
 	return slices.Concat(disables, writes, enables)
 }
@@ -170,7 +170,7 @@ FROM %s k
 WHERE %s AND k.was IS NOT NULL AND k.became IS NOT NULL
   AND %s`
 
-	isUpdated := func(c SavedColumn) bool { return slices.Contains(t.UpdatedColumns, c.unquoteName()) }
+	isUpdated := func(c SavedColumn) bool { return slices.Contains(t.UpdatedColumns, ops.UnquoteName(c.Name)) }
 	assignments := joinMapped(ops.Filter(t.Columns, isUpdated), ",\n", func(c SavedColumn) string {
 		if c.NameAfter == "" {
 			return "  " + c.Name + " = " + c.buildValueSQL("was")

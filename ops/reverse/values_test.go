@@ -11,7 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-func describeSince(since reverse.Since) string {
+func describeSince(since reverse.LaterWrites) string {
 	var parts []string
 	add := func(label string, counts []reverse.Count) {
 		for _, c := range counts {

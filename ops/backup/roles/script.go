@@ -24,7 +24,7 @@ func parseScript(script string) (roles []role) {
 		}
 		if hasPrefix(tokens, "CREATE", "ROLE") {
 			indexes[tokens[2]] = len(roles)
-			roles = append(roles, role{name: unquoteName(tokens[2])})
+			roles = append(roles, role{name: ops.UnquoteName(tokens[2])})
 			continue
 		}
 
@@ -82,11 +82,4 @@ func splitStatements(script string) (statements [][]string) {
 		script = script[length:]
 	}
 	return statements
-}
-
-func unquoteName(name string) string {
-	if inner, isQuoted := strings.CutPrefix(name, `"`); isQuoted {
-		return strings.ReplaceAll(strings.TrimSuffix(inner, `"`), `""`, `"`)
-	}
-	return name
 }

@@ -23,7 +23,8 @@ func ListSettings(script string) (settings []Setting) {
 
 		literals := ops.Filter(tokens[valuesStart:], func(token string) bool { return token != "," })
 		settings = append(settings, Setting{
-			Role: unquoteName(tokens[2]), Name: unquoteName(tokens[4]),
+			Role:  ops.UnquoteName(tokens[2]),
+			Name:  ops.UnquoteName(tokens[4]),
 			Value: strings.Join(ops.Map(literals, unquoteLiteral), ", "),
 			SQL:   strings.Join(tokens[:valuesStart], " ") + " " + strings.Join(literals, ", ") + ";",
 		})

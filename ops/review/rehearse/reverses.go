@@ -115,8 +115,9 @@ func (r *rehearsalRun) prepareReverses(ctx context.Context, o *fileObserver) {
 		file := &o.files[step]
 		file.Script = r.steps[step].Script
 		file.HasDownFile = r.steps[step].Step.Migration.IsReversible()
+		file.IsLast = step == last
 
-		prepared, err := r.prepareReverse(ctx, *file, step == last)
+		prepared, err := r.prepareReverse(ctx, *file)
 		switch {
 		case err != nil && file.HasDownFile:
 			set = set.WithObstacle(step-1, "A later file of the run has changes that dbbot cannot reverse.")
@@ -130,11 +131,11 @@ func (r *rehearsalRun) prepareReverses(ctx context.Context, o *fileObserver) {
 	r.trace.reversedFiles = o.files
 }
 
-func (r *rehearsalRun) prepareReverse(ctx context.Context, file reverse.File, isLast bool) (*reverse.Reverse, error) {
+func (r *rehearsalRun) prepareReverse(ctx context.Context, file reverse.File) (*reverse.Reverse, error) {
 	if err := connect.ExecScript(ctx, r.conn, discardSQL+r.settingsSQL()); err != nil {
 		return nil, err
 	}
-	prepared, err := reverse.Prepare(ctx, r.conn, r.real.history, file, isLast)
+	prepared, err := reverse.Prepare(ctx, r.conn, r.real.history, file)
 	if err != nil {
 		return nil, err
 	}
