@@ -21,7 +21,6 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
-	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // RestoreIntoCommand restores a backup into a new database.
@@ -310,7 +309,7 @@ func restoredView(alias string, result restore.Report) answer.View {
 func (t Tools) runRestore(ctx context.Context, request approval.Request, plan RestorePlan, progress ops.Progress) (answer.View, error) {
 	destination := service.Destination{Name: plan.DatabaseName}
 	var otherBackups backups.OtherBackups
-	var replaced *toolhistory.State
+	var replaced historyReading
 	if plan.ReplacesLive { // the service finds the live database by its alias
 		destination = service.Destination{ReplacesLive: true, MaxRemovedUsers: plan.RemovedUsers}
 		otherBackups = backups.FindOtherBackups(ctx, t.BackupReader, plan.Alias, plan.ID)

@@ -19,16 +19,19 @@ import (
 type undoneMigrations struct {
 	// Comparison is that of the replaced database with its replacement, so the added entries are undone.
 	toolhistory.Comparison
-	isUnknown bool
+	fault *ops.Error // why there is no comparison
 }
 
-func compareReplacement(replaced, replacement *toolhistory.State) undoneMigrations {
-	if replaced != nil && replacement != nil {
-		return undoneMigrations{Comparison: replaced.CompareWith(*replacement)}
+func compareReplacement(replaced, replacement historyReading) undoneMigrations {
+	switch {
+	case replaced.Fault != nil:
+		return undoneMigrations{fault: replaced.Fault}
+	case replacement.Fault == nil:
+		return undoneMigrations{Comparison: replaced.Value.CompareWith(replacement.Value)}
+	case len(replaced.Value.Tables) == 0: // there is nothing to undo
+		return undoneMigrations{}
 	}
-
-	hasNothingToUndo := replaced != nil && len(replaced.Tables) == 0
-	return undoneMigrations{isUnknown: !hasNothingToUndo}
+	return undoneMigrations{fault: replacement.Fault}
 }
 
 func (u undoneMigrations) listUndone() []toolhistory.Change {
@@ -61,10 +64,10 @@ func (t Tools) findUndoneByBackup(
 	}
 
 	present := t.readLiveHistories(ctx, database)
-	if present == nil {
-		return undoneMigrations{isUnknown: true}
+	if present.Fault != nil {
+		return undoneMigrations{fault: present.Fault}
 	}
-	return undoneMigrations{Comparison: b.CompareHistories(*present)}
+	return undoneMigrations{Comparison: b.CompareHistories(present.Value)}
 }
 
 // findUndoneByRetained is for a database that an earlier request has replaced.
@@ -82,7 +85,7 @@ func (t Tools) addUndoneByPoint(ctx context.Context, view *answer.View, database
 	earlier := t.findReplacedHistories(ctx, database, func(r replacedHistory) bool {
 		return restorepoint.RetainedCopyName(r.Request, r.RequestedAt) == point.Name
 	})
-	if earlier != nil {
+	if earlier.Fault == nil {
 		t.addUndoneToPlan(ctx, view, database, compareReplacement(t.readLiveHistories(ctx, database), earlier))
 		return
 	}
@@ -131,20 +134,20 @@ func (t Tools) addUndoneToPlan(ctx context.Context, view *answer.View, database 
 	t.nameFiles(ctx, database, undone).addTo(view, planWords)
 }
 
-// addUndoneToResult compares the histories from before a replacement, which may be nil, with the present ones.
-func (t Tools) addUndoneToResult(ctx context.Context, view *answer.View, database string, before *toolhistory.State) {
+// addUndoneToResult compares the histories from before a replacement with the present ones.
+func (t Tools) addUndoneToResult(ctx context.Context, view *answer.View, database string, before historyReading) {
 	t.addComparisonToResult(ctx, view, database, compareReplacement(before, t.readLiveHistories(ctx, database)))
 }
 
 // addUndoneByRestore is addUndoneToResult for a backup, whose plan has the answer if the histories cannot be read.
-func (t Tools) addUndoneByRestore(ctx context.Context, view *answer.View, plan RestorePlan, before *toolhistory.State) {
+func (t Tools) addUndoneByRestore(ctx context.Context, view *answer.View, plan RestorePlan, before historyReading) {
 	if !plan.ReplacesLive {
 		return
 	}
 
 	after := t.readLiveHistories(ctx, plan.Alias)
 	undone := compareReplacement(before, after)
-	if (before == nil || after == nil) && len(plan.UndoneMigrations) > 0 {
+	if (before.Fault != nil || after.Fault != nil) && len(plan.UndoneMigrations) > 0 {
 		undone = undoneMigrations{Comparison: toolhistory.Comparison{Changes: plan.UndoneMigrations}}
 	}
 	t.addComparisonToResult(ctx, view, plan.Alias, undone)

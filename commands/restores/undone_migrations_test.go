@@ -9,6 +9,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/watched"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 	"github.com/dbbot/dbbot/ops/testkit"
@@ -23,7 +24,7 @@ func newKnexState(entries ...string) toolhistory.State {
 
 func expectText(t *testing.T, text, want string) {
 	t.Helper()
-	if !strings.Contains(text, want) {
+	if !strings.Contains(strings.Join(strings.Fields(text), " "), want) {
 		t.Errorf("want %q in:\n%s", want, text)
 	}
 }
@@ -72,14 +73,19 @@ func TestProvidersRestoreCountsMigrationsBeforeItAndNamesThemAfterIt(t *testing.
 }
 
 func TestUndoSaysIfItCannotCompareTheHistories(t *testing.T) {
-	for name, histories := range map[string]*FakeHistories{
-		"restore by an older version": {State: newKnexState("1.js")},
-		"unreadable":                  {Err: errors.New("no connection")},
+	denied := &ops.Error{Message: "dbbot may not read the history.", Hint: "GRANT SELECT."}
+	for cause, histories := range map[string]*FakeHistories{
+		"It has no record of the replaced database's migrations.": {State: newKnexState("1.js")},
+
+		"The database did not answer.":                  {Err: errors.New("no connection")},
+		"The database did not answer in time.":          {Err: context.DeadlineExceeded},
+		"dbbot may not read the history. GRANT SELECT.": {Err: denied},
 	} {
-		t.Run(name, func(t *testing.T) {
+		t.Run(cause, func(t *testing.T) {
 			_, tools := restoreTools(NightlyBackups())
 			tools.Histories = histories
-			expectText(t, PlanAsText(t, tools, "restore undo orders"), "could not compare the migration histories")
+			text := PlanAsText(t, tools, "restore undo orders")
+			expectText(t, text, "could not compare the migration histories. "+cause)
 		})
 	}
 }

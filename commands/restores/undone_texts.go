@@ -11,7 +11,7 @@ import (
 )
 
 func (u undoneMigrations) judge() ops.Severity {
-	if len(u.listUndone()) > 0 || u.isUnknown || len(u.Unread) > 0 {
+	if len(u.listUndone()) > 0 || u.fault != nil || len(u.Unread) > 0 {
 		return ops.Warning
 	}
 	return ops.NoSeverity
@@ -36,8 +36,9 @@ var resultWords = tenseWords{
 
 // describe returns no sentence if all histories are the same.
 func (u undoneMigrations) describe(words tenseWords, maxNames int) (lines []answer.Text) {
-	if u.isUnknown {
-		return []answer.Text{answer.PlainText("dbbot could not compare the migration histories.")}
+	if u.fault != nil {
+		text := answer.PlainText("dbbot could not compare the migration histories.")
+		return []answer.Text{answer.JoinTexts(" ", text, u.fault.MessageText(), u.fault.HintText())}
 	}
 
 	for _, change := range u.listUndone() {
@@ -56,7 +57,13 @@ func (u undoneMigrations) describe(words tenseWords, maxNames int) (lines []answ
 		returning := command.DescribeRemovedMigrations(change, maxNames)
 		lines = append(lines, answer.Textf("%s %v.", words.bringBack, returning))
 	}
-	return answer.NonEmptyTexts(append(lines, command.DescribeUnreadHistories(u.Unread))...)
+
+	unread := command.DescribeUnreadHistories(u.Unread)
+	if denied := ops.Map(u.Denied, command.FormatQuotedName); len(denied) > 0 {
+		const text = "%v Its role needs SELECT on %v, without row-level security."
+		unread = answer.Textf(text, unread, answer.LiteralNames(denied))
+	}
+	return answer.NonEmptyTexts(append(lines, unread)...)
 }
 
 // DescribeUndoneMigrations returns sentences for a terminal: those before a restore, and those after it.
@@ -66,7 +73,7 @@ func DescribeUndoneMigrations(preview restore.Preview) (plan, result []answer.Te
 		return nil, nil
 	}
 
-	undone := undoneMigrations{isUnknown: true}
+	undone := undoneMigrations{fault: &ops.Error{Message: loss.MigrationsFault}}
 	if loss.Migrations != nil {
 		undone = undoneMigrations{Comparison: *loss.Migrations}
 	}

@@ -47,6 +47,7 @@ func (c Change) HasUndoneMigrations() bool { return c.Direction == Backwards }
 type Comparison struct {
 	Changes []Change
 	Unread  []string // the tools whose histories were not compared
+	Denied  []string `json:",omitempty"` // among their tables, those that the role may not read in the later state
 }
 
 // CompareWith compares all histories with an earlier state of the same database, or of a copy or backup of it.
@@ -65,6 +66,12 @@ func (s State) CompareWith(earlier State) (comparison Comparison) {
 			comparison.Unread = append(comparison.Unread, table.Tool)
 		} else if change := present.compareWith(old); change.Direction != "" {
 			comparison.Changes = append(comparison.Changes, change)
+		}
+	}
+
+	for _, table := range s.Tables {
+		if table.IsUnread() {
+			comparison.Denied = append(comparison.Denied, table.Name)
 		}
 	}
 

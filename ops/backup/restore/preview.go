@@ -79,6 +79,8 @@ type DataLoss struct {
 
 	Migrations *toolhistory.Comparison // of the live database with the backup; nil if that failed
 
+	MigrationsFault string `json:",omitempty"` // why it failed, as a sentence
+
 	// At Supabase, at most one of these is above 0.
 	NewUsers     int64 // how many more accounts there are than in the backup; they stay
 	RemovedUsers int64 // all accounts, if none of them is in the backup; its users replace them

@@ -53,8 +53,8 @@ func omitRecords(b backup.Backup, tables []backup.Table) []backup.Table {
 	return slices.DeleteFunc(slices.Clone(tables), b.IsRecord)
 }
 
-// compareMigrations returns nil if the live histories cannot be read, because that must not prevent a restore.
-func compareMigrations(ctx context.Context, live *pgx.Conn, b backup.Backup) *toolhistory.Comparison {
+// compareMigrations compares the live histories with those of a backup.
+func compareMigrations(ctx context.Context, live *pgx.Conn, b backup.Backup) (*toolhistory.Comparison, error) {
 	source := history.AllTools{ReadsNames: true}
 	if b.Migration != nil {
 		source.Tool = migrate.Tool(b.Migration.Tool)
@@ -71,9 +71,9 @@ func compareMigrations(ctx context.Context, live *pgx.Conn, b backup.Backup) *to
 		return err
 	})
 	if err != nil {
-		return nil
+		return nil, err
 	}
-	return new(b.CompareHistories(present))
+	return new(b.CompareHistories(present)), nil
 }
 
 func difference(t restore.TableChange) int64 {

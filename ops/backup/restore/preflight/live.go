@@ -209,7 +209,9 @@ func readDataLoss(ctx context.Context, s *dbserver.Server, live *pgx.Conn, b bac
 	if err != nil {
 		return dbserver.ExplainServerError(err)
 	}
-	loss.Migrations = compareMigrations(ctx, live, b)
+	var migrationsErr error // it must not prevent a restore
+	loss.Migrations, migrationsErr = compareMigrations(ctx, live, b)
+	loss.MigrationsFault = ops.ErrorMessage(dbserver.ExplainServerError(migrationsErr), "")
 	if b.Server.SystemID == s.SystemID && b.LSN != "" {
 		// Some managed servers refuse this. The number only adds to the list of changed tables.
 		_ = s.Conn.QueryRow(ctx, "SELECT pg_wal_lsn_diff(pg_current_wal_lsn(), $1::text::pg_lsn)::bigint", b.LSN).
