@@ -77,8 +77,20 @@ func DescribeUnsavedRows(rows restore.UnsavedRows) (warning, advice string) {
 	return warning, advice + "first run these commands as the owner, with PGHOST and PGUSER set:"
 }
 
+// DescribeUncheckedRows warns before a replaced database is deleted, if dbbot could not read the restored backup.
+func DescribeUncheckedRows(fault error) string {
+	return "Not checked: whether this database has rows that the restored backup left out (backup.without_rows). " +
+		"dbbot could not read that backup. " + command.ExplainCause(fault, "The backup store").Message
+}
+
 // addUnsavedRows puts the warning and the commands before everything else on the card of a deletion.
 func addUnsavedRows(view *answer.View, rows restore.UnsavedRows) {
+	if rows.Fault != nil {
+		text := answer.PlainText(DescribeUncheckedRows(rows.Fault))
+		section := answer.Section{ID: "unsaved_rows", Title: "Unsaved rows", Severity: ops.Warning, Summary: text}
+		view.AddSection(section)
+		view.Short.AddWithSeverity(answer.Paragraph(ops.Warning, text))
+	}
 	if len(rows.Tables) == 0 {
 		return
 	}

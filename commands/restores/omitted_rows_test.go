@@ -1,6 +1,7 @@
 package restores_test
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 func TestWipeIsOfferedNoBackupThatLacksItsRows(t *testing.T) {
@@ -74,5 +76,24 @@ func TestEmptyTablesAreNamedWithTheirLiveRows(t *testing.T) {
 		if got := strings.Join(restores.DescribeEmptyTables(preview), " "); got != "logs will be empty. "+want {
 			t.Errorf("got %q, want %q", got, want)
 		}
+	}
+}
+
+// uncheckedRestores cannot read the backup that has replaced a database.
+type uncheckedRestores struct{ restores.Restorer }
+
+func (uncheckedRestores) FindUnsavedRows(context.Context, string, restore.RetainedDatabase) restore.UnsavedRows {
+	return restore.UnsavedRows{Fault: &ops.Error{Message: "The store refuses the login."}}
+}
+
+func TestDeletionOfOldDataSaysWhyUnsavedRowsWereNotChecked(t *testing.T) {
+	_, tools := restoreTools(NightlyBackups())
+	tools.Restores = uncheckedRestores{tools.Restores}
+
+	planned, err := ParseChange(t, tools, "restore release orders").Plan(t.Context())
+	testkit.FailOnError(t, err)
+	for _, view := range []answer.View{planned.View, *planned.View.Short} {
+		expectText(t, view.FormatText(), "Not checked: whether this database has rows")
+		expectText(t, view.FormatText(), "The store refuses the login.")
 	}
 }

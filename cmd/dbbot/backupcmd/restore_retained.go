@@ -75,9 +75,12 @@ func (r RestoreCommand) confirmAndDropRetainedDatabase(
 	}
 
 	printLines(p, target.formatHeading("This deletes the previous database of"))
-	unsaved := dbserver.FindUnsavedRows(ctx, server.URL, retained, func(id backup.ID) backup.Backup {
-		return r.tryReadBackup(ctx, p, target.config, id)
+	unsaved := dbserver.FindUnsavedRows(ctx, server.URL, retained, func(id backup.ID) (backup.Backup, error) {
+		return r.readRestoredBackup(ctx, p, target.config, id)
 	})
+	if unsaved.Fault != nil {
+		fmt.Fprintln(p.Stderr, "WARNING:", restores.DescribeUncheckedRows(unsaved.Fault))
+	}
 	if len(unsaved.Tables) > 0 {
 		warning, advice := restores.DescribeUnsavedRows(unsaved)
 		fmt.Fprintln(p.Stderr, "WARNING:", warning, advice)
@@ -95,12 +98,12 @@ func (r RestoreCommand) confirmAndDropRetainedDatabase(
 	return terminal.AdaptError(ctx, err)
 }
 
-// tryReadBackup returns the zero value if no store is known, or if it lacks the backup.
-func (r RestoreCommand) tryReadBackup(
+// readRestoredBackup finds the store of a backup by its id, unless --store names it.
+func (r RestoreCommand) readRestoredBackup(
 	ctx context.Context, p *terminal.Process, cfg config.Config, id backup.ID,
-) backup.Backup {
+) (backup.Backup, error) {
 	if r.Store == "" && cfg.Database(id.Database()).Backup == nil {
-		return backup.Backup{}
+		return backup.Backup{}, &ops.Error{Message: "Its store is not configured. Name it with --store."}
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
@@ -109,12 +112,11 @@ func (r RestoreCommand) tryReadBackup(
 	r.Database = id.Database()
 	session, err := r.openStore(ctx, p, string(id))
 	if err != nil {
-		return backup.Backup{}
+		return backup.Backup{}, err
 	}
 	defer func() { _ = session.Close() }() // it has only read
 
-	b, _ := session.findBackup(ctx, string(id))
-	return b
+	return session.findBackup(ctx, string(id))
 }
 
 // findRetained finds the server, and on it the database that a restore has replaced. It identifies the target.

@@ -64,6 +64,8 @@ type Mark struct {
 	WithoutRows backup.OmittedTables `json:"without_rows,omitempty"` // on a copy, which may outlast its backup
 
 	Unsaved []UnsavedTable `json:"unsaved,omitempty"` // on a retained database
+	// HasUnsavedList tells an empty Unsaved from that of an older version, which did not record it.
+	HasUnsavedList bool `json:"unsaved_listed,omitempty"`
 
 	Joined   Memberships `json:"joined,omitzero"` // on a retained database: those that its restore needed
 	CopyName string      `json:"copy,omitempty"`  // on a role: the copy that dbbot reads through it

@@ -21,6 +21,8 @@ type UnsavedRows struct {
 	// CopyCommands are lines for a shell that copy the rows into the live database. They are empty if it cannot be
 	// read, and omit the tables that it no longer has.
 	CopyCommands []string
+
+	Fault error // why dbbot could not find out the tables
 }
 
 // NewUnsavedTables takes names with their schemas.
@@ -42,13 +44,15 @@ func (m Mark) ListUnsavedAfterUndo() []UnsavedTable {
 }
 
 // ListUnsavedTables returns the tables with rows that the restore has not brought back. Marks of 0.18 do not record
-// them, so readBackup is asked for the restored backup if the mark has none. It may return the zero value.
-func (r RetainedDatabase) ListUnsavedTables(readBackup func(backup.ID) backup.Backup) []UnsavedTable {
-	if r.IsUndone {
-		return nil
+// them, so readBackup is then asked for the restored backup.
+func (r RetainedDatabase) ListUnsavedTables(readBackup func(backup.ID) (backup.Backup, error)) ([]UnsavedTable, error) {
+	switch {
+	case r.IsUndone:
+		return nil, nil
+	case r.Mark.HasUnsavedList || len(r.Mark.Unsaved) > 0:
+		return ops.Filter(r.Mark.Unsaved, func(table UnsavedTable) bool { return !table.WasEmpty }), nil
 	}
-	if len(r.Mark.Unsaved) == 0 {
-		return NewUnsavedTables(readBackup(r.BackupID).WithoutRows.ListNames())
-	}
-	return ops.Filter(r.Mark.Unsaved, func(table UnsavedTable) bool { return !table.WasEmpty })
+
+	restored, err := readBackup(r.BackupID)
+	return NewUnsavedTables(restored.WithoutRows.ListNames()), err
 }

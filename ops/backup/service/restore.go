@@ -223,9 +223,8 @@ func (s *Service) FindUnsavedRows(
 	ctx context.Context, database string, replaced restore.RetainedDatabase,
 ) restore.UnsavedRows {
 	config := s.databases[database]
-	return dbserver.FindUnsavedRows(ctx, config.LiveURL, replaced, func(id backup.ID) backup.Backup {
-		b, _ := s.Get(ctx, database, id) // the backup may be deleted
-		return b
+	return dbserver.FindUnsavedRows(ctx, config.LiveURL, replaced, func(id backup.ID) (backup.Backup, error) {
+		return s.Get(ctx, database, id)
 	})
 }
 

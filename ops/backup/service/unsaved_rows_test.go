@@ -1,6 +1,7 @@
 package service
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/pgtools"
 	"github.com/dbbot/dbbot/ops/testkit"
@@ -117,6 +119,27 @@ func TestUnsavedRowsOfAnOlderMarkComeFromItsBackup(t *testing.T) {
 	rows := s.FindUnsavedRows(t.Context(), d.Name, retained)
 	if rows.Tables.String() != "logs" || rows.CopyCommands != nil {
 		t.Errorf("got %+v, want the table logs, and no commands without a live database", rows)
+	}
+}
+
+func TestUnsavedRowsAreUnknownOnlyForAnOlderMarkWithoutItsBackup(t *testing.T) {
+	t.Parallel()
+	d := newShopDatabase(t)
+	s := newServiceOfTest(t, d)
+	id, err := takeVerifiedID(t.Context(), s, d.Name, Origin{})
+	testkit.FailOnError(t, err)
+	_, err = s.Restore(t.Context(), d.Name, id, Destination{ReplacesLive: true}, Origin{}, ignoreProgress)
+	testkit.FailOnError(t, err)
+
+	retained, _ := findUnsavedRows(t, s, d.Name)
+	retained.BackupID = "shop-20200101-000000-0000"
+	if rows := s.FindUnsavedRows(t.Context(), d.Name, retained); rows.Fault != nil || len(rows.Tables) > 0 {
+		t.Errorf("got %+v, want no warning, because the mark says that no table is unsaved", rows)
+	}
+
+	retained.Mark, _ = restore.ParseMark(`{"dbbot":"kept","backup":"shop-20200101-000000-0000"}`)
+	if rows := s.FindUnsavedRows(t.Context(), d.Name, retained); !errors.Is(rows.Fault, backup.ErrMissing) {
+		t.Errorf("got %+v for an older mark, want the missing backup as the fault", rows)
 	}
 }
 

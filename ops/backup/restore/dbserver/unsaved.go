@@ -40,11 +40,12 @@ const liveTablesSQL = `SELECT nspname || '.' || relname, c.oid::regclass::text, 
 // FindUnsavedRows says which rows of a replaced database the restore has not brought back, and how to copy them.
 // For readBackup, see RetainedDatabase.ListUnsavedTables.
 func FindUnsavedRows(
-	ctx context.Context, url ops.Secret, retained restore.RetainedDatabase, readBackup func(backup.ID) backup.Backup,
+	ctx context.Context, url ops.Secret, retained restore.RetainedDatabase,
+	readBackup func(backup.ID) (backup.Backup, error),
 ) (rows restore.UnsavedRows) {
-	unsaved := retained.ListUnsavedTables(readBackup)
-	if len(unsaved) == 0 {
-		return rows
+	unsaved, err := retained.ListUnsavedTables(readBackup)
+	if err != nil || len(unsaved) == 0 {
+		return restore.UnsavedRows{Fault: err}
 	}
 	for _, table := range unsaved {
 		rows.Tables = append(rows.Tables, backup.OmittedTable{Name: table.Name})

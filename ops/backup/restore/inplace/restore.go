@@ -54,6 +54,7 @@ func Restore(
 	}
 	run.replacesUsers = plan.Current.DataLoss.RemovedUsers > 0
 	run.unsavedTables = plan.Current.DataLoss.ListUnsavedTables()
+	run.hasUnsavedList = true
 	fillSQL, err := run.stageServiceRows(ctx, a)
 	if err == nil {
 		err = run.listRemainingWork(ctx, a)
@@ -160,6 +161,7 @@ func Undo(
 	run.wanted = cmp.Or(saved.schema, run.current)
 	run.wantedProperties = run.wanted.Source.Backup.DatabaseProperties
 	run.unsavedTables = s.Mark.Unsaved
+	run.hasUnsavedList = s.Mark.HasUnsavedList
 	run.changedServiceTables = ops.Filter(run.serviceTables, saved.hasTable)
 	run.loadRows = func() error {
 		if err := run.loadSavedRows(ctx, source, saved); err != nil {

@@ -55,7 +55,8 @@ type replacementRun struct {
 	fillsUsers           bool         // auth.users gets the rows of the backup
 	loadRows             func() error // fills the new tables and changedServiceTables
 
-	unsavedTables []restore.UnsavedTable // for the mark, without their partitions
+	unsavedTables  []restore.UnsavedTable // for the mark, without their partitions
+	hasUnsavedList bool                   // see restore.Mark
 
 	plan      inPlacePlan
 	savedConn *pgx.Conn // in the database that keeps what the run replaces
@@ -110,6 +111,7 @@ func (r *replacementRun) saveAndReplace(
 	if err == nil {
 		connect.Close(r.savedConn)
 		mark.Unsaved = ops.Map(r.unsavedTables, r.saved.addPartitions)
+		mark.HasUnsavedList = r.hasUnsavedList
 		mark.Purpose, mark.IncompleteCount, mark.At = reason, len(r.report.IncompleteObjects), time.Now().UTC().Truncate(time.Millisecond)
 		err = renameInTransaction(ctx, retained, r.live, retainedName, mark)
 	}

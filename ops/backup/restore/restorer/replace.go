@@ -60,6 +60,7 @@ func replaceLive(
 		}
 		d.Mark.Unsaved = slices.Concat(plan.Current.DataLoss.ListUnsavedTables(),
 			restore.NewUnsavedTables(report.ExcludedTables))
+		d.Mark.HasUnsavedList = true
 		retainedName, err := swapWithLive(ctx, d, guard, plan.ReplacedDatabase.RetainedName, restore.PurposeReplaced,
 			report, progress)
 		report.Name = live

@@ -98,6 +98,7 @@ func exchangeNamesWithLive(
 	liveMark.LiveName, liveMark.IncompleteCount, liveMark.DropAt = live, s.Mark.IncompleteCount, s.Mark.DropAt
 	liveMark.Joined = s.JoinedRoles()
 	liveMark.Unsaved = s.Mark.Unsaved
+	liveMark.HasUnsavedList = s.Mark.HasUnsavedList
 	liveMark.OriginalComment = restore.OriginalComment(liveComment) // an older mark does not apply any more
 
 	// The live database keeps its comment: it is now the comment of the database that replaces it.
