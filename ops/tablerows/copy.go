@@ -75,7 +75,15 @@ type TableDifference struct {
 	ClearedRows      int64 // rows whose reference to a missing row was cleared when that row was deleted
 	StillChangedRows int64 // rows that will have other values than in the copy afterwards
 
-	// ChangedColumns is set unless the changed rows get their old values. The column with most changes comes first.
+	NewRows       int64 // the live table has them, and the copy does not; 0 for a related table
+	RecreatedRows int64 // missing rows whose values a new row has under another key; 0 unless values were compared
+	// MayMissRecreatedRows is set for a large table of which dbbot has read only the rows that meet the condition.
+	MayMissRecreatedRows bool
+
+	ReassignedRows    int64    // rows that referred to missing rows, and keep the other reference that they have now
+	ReassignedColumns []string // of those references
+
+	// ChangedColumns is set unless the changed rows get their old values. See CompareChangedColumns for their order.
 	ChangedColumns []ChangedColumn
 	IsUnreferenced bool // no other table has a foreign key to it
 
@@ -204,6 +212,9 @@ func (c *comparison) addRemainingDifferences(result *ChangeResult) {
 		hasWholeRows := len(c.selection.Columns) == 0 && pair.missing.count+pair.changed.count > 0
 		if isWritten && hasWholeRows && difference.MayHaveRenamedColumns() {
 			result.Incomplete = append(result.Incomplete, difference)
+		}
+		if (isWritten && difference.MissingRows > 0) || difference.ReassignedRows > 0 {
+			result.Differences = append(result.Differences, difference)
 		}
 		if isWritten && c.selection.Table != "" && difference.ReturnsAlone() {
 			result.Unreferenced = append(result.Unreferenced, pair.Table)

@@ -48,6 +48,9 @@ func (c *comparison) applySelection(ctx context.Context, pair *tablePair) (err e
 		pair.exactColumns = pair.changedColumns
 	}
 	pair.countedColumns = withoutNames(pair.listValueColumns(), pair.exactColumns)
+	if len(c.selection.Columns) == 0 {
+		pair.contentColumns = pair.listContentColumns()
+	}
 
 	pair.liveConditionSQL, pair.copyConditionSQL, err = c.buildConditions(ctx, pair)
 	return err
@@ -116,19 +119,39 @@ func (c *comparison) compareDigests(pair *tablePair, copiedRows, liveRows pgx.Ro
 	}
 
 	pair.ChangedRows = 0
+	pair.NewRows = 0
 	pair.changesByColumn = map[string]int64{}
+	contents := pair.newContentMatcher()
+	addNewRow := func(row rowDigest) {
+		pair.NewRows++
+		contents.addNewRow(row)
+	}
+
 	for err = copied.advance(); err == nil && copied.hasRow; err = copied.advance() {
 		pair.copiedRows++
-		now, err := live.seek(copied.row.key)
+		now, err := live.seek(copied.row.key, addNewRow)
 		if err != nil {
 			return err
 		}
 
 		pair.addRow(copied.row, now, c.selection)
+		contents.addCopiedRow(copied.row, now == nil && copied.row.isSelected)
 		if pair.missing.count+int(pair.ChangedRows) > c.maxRows {
 			return tooManyDifferencesError(pair.Table)
 		}
+		if now == nil {
+			continue
+		}
+		if err := live.advance(); err != nil {
+			return err
+		}
 	}
+	if err != nil {
+		return err
+	}
+
+	err = live.passRemainingRows(addNewRow)
+	pair.RecreatedRows = contents.countRecreatedRows()
 	return err
 }
 
@@ -142,7 +165,8 @@ func (t *tablePair) addRow(was rowDigest, now *rowDigest, selection Selection) {
 	}
 
 	differsInExact := now.exact != was.exact
-	differsInCounted := !bytes.Equal(now.counted, was.counted)
+	countedBytes := len(t.countedColumns) * shortHashBytes
+	differsInCounted := !bytes.Equal(now.counted[:countedBytes], was.counted[:countedBytes])
 	returns := differsInExact && now.isSelected && selection.IncludeChanged
 	if returns {
 		t.changed.add(was.address)

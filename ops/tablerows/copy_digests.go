@@ -1,8 +1,6 @@
 package tablerows
 
 import (
-	"bytes"
-	"cmp"
 	"encoding/base64"
 	"fmt"
 	"slices"
@@ -24,8 +22,17 @@ type rowDigest struct {
 	address    rowAddress
 	key        string
 	exact      string // one hash of the pair's exactColumns
-	counted    []byte // a short hash of each of its countedColumns
+	counted    []byte // a short hash of each column of listHashedColumns
 	isSelected bool   // by the condition
+}
+
+func (r rowDigest) shortHashAt(position int) []byte {
+	return r.counted[position*shortHashBytes:][:shortHashBytes]
+}
+
+// listHashedColumns returns the columns that have a short hash. It begins with countedColumns.
+func (t *tablePair) listHashedColumns() []string {
+	return slices.Concat(t.countedColumns, withoutNames(t.contentColumns, t.countedColumns))
 }
 
 // digestsSQL selects the fields of rowDigest.
@@ -37,7 +44,7 @@ const digestsSQL = `SELECT * FROM (
 func (t *tablePair) buildDigestsSQL(of *table, conditionSQL, fromSQL string) string {
 	alias := of.BareName // a condition may use it
 	return fmt.Sprintf(digestsSQL, connect.QuoteIdent(alias), of.objectSQL(alias, of.KeyColumns),
-		of.exactHashSQL(alias, t.exactColumns), of.shortHashesSQL(alias, t.countedColumns), conditionSQL, fromSQL)
+		of.exactHashSQL(alias, t.exactColumns), of.shortHashesSQL(alias, t.listHashedColumns()), conditionSQL, fromSQL)
 }
 
 func (t *tablePair) allDigestsSQL(of *table, conditionSQL string) string {
@@ -94,9 +101,10 @@ func (d *digestReader) advance() error {
 	return err
 }
 
-// seek advances to the row with a key. It returns nil if there is none.
-func (d *digestReader) seek(key string) (*rowDigest, error) {
+// seek advances to the row with a key, and calls pass for each row before it. It returns nil if there is none.
+func (d *digestReader) seek(key string, pass func(rowDigest)) (*rowDigest, error) {
 	for d.hasRow && d.row.key < key {
+		pass(d.row)
 		if err := d.advance(); err != nil {
 			return nil, err
 		}
@@ -107,47 +115,13 @@ func (d *digestReader) seek(key string) (*rowDigest, error) {
 	return &d.row, nil
 }
 
-// ChangedColumn has other values than in the copy.
-type ChangedColumn struct {
-	Name string
-	Rows int64
-
-	isTime bool
-}
-
-func (t *tablePair) countChangedColumns(was, now rowDigest) {
-	for i, name := range t.countedColumns {
-		start := i * shortHashBytes
-		end := start + shortHashBytes
-		if !bytes.Equal(was.counted[start:end], now.counted[start:end]) {
-			t.changesByColumn[name]++
+// passRemainingRows calls pass for the present row and all later ones.
+func (d *digestReader) passRemainingRows(pass func(rowDigest)) error {
+	for d.hasRow {
+		pass(d.row)
+		if err := d.advance(); err != nil {
+			return err
 		}
 	}
-}
-
-func (t *tablePair) listChangedColumns() (columns []ChangedColumn) {
-	for _, name := range t.countedColumns {
-		if rows := t.changesByColumn[name]; rows > 0 {
-			isTime := strings.HasPrefix(t.live.findColumn(name).Type, "timestamp")
-			columns = append(columns, ChangedColumn{Name: name, Rows: rows, isTime: isTime})
-		}
-	}
-
-	slices.SortStableFunc(columns, CompareChangedColumns)
-	return columns
-}
-
-// CompareChangedColumns begins with most changes. Among equals, times come last, because edits often set one.
-func CompareChangedColumns(a, b ChangedColumn) int {
-	return cmp.Or(cmp.Compare(b.Rows, a.Rows), compareFalseFirst(a.isTime, b.isTime))
-}
-
-func compareFalseFirst(a, b bool) int {
-	switch {
-	case a == b:
-		return 0
-	case a:
-		return 1
-	}
-	return -1
+	return nil
 }

@@ -39,6 +39,9 @@ func (c *comparison) listTableLosses(ctx context.Context) (losses []TableLoss, _
 			MissingRows:  int64(search.firstRows),
 			RelatedRows:  int64(search.visited.count - search.firstRows),
 			IsShortLived: search.pair.isShortLived(),
+
+			NewRows:       search.pair.NewRows,
+			RecreatedRows: search.pair.RecreatedRows,
 		})
 	}
 	slices.SortStableFunc(losses, compareLosses)

@@ -19,6 +19,8 @@ type TableLoss struct {
 	MissingRows  int64
 	RelatedRows  int64 // missing rows of other tables that return with them
 	IsShortLived bool  // the application probably deletes its rows as a routine
+
+	NewRows, RecreatedRows int64 // see TableDifference
 }
 
 // Losses says what the live database lacks of a copy.
@@ -32,7 +34,8 @@ type Losses struct {
 	Differing      []DifferingTable
 	ComparedTables int // including those that were dropped or could not be compared
 
-	Renamed []Rename // tables
+	Renamed []Rename       // tables
+	Grown   []ChangedTable // the new rows of the tables that are not in Differing, the largest number first
 
 	IsReset   bool // most tables were dropped, or created again without their rows
 	IsEmptied bool // most tables have lost nearly all rows
@@ -90,7 +93,7 @@ func (c CopyConnection) FindLosses(scope Scope) func(context.Context, *pgx.Conn)
 		}
 
 		losses.ComparedTables = len(compared.pairs)
-		losses.Differing = compared.listDifferingTables(scope)
+		losses.Differing, losses.Grown = compared.listDifferingTables(scope)
 		losses.IsEmptied = compared.isEmptied()
 		losses.IsReset, err = compared.isReset(ctx)
 		if err != nil {
@@ -121,6 +124,7 @@ func (c CopyConnection) compareScope(ctx context.Context, live *catalog, scope S
 	}
 	for _, pair := range withValues {
 		pair.countedColumns = pair.listValueColumns()
+		pair.contentColumns = pair.listContentColumns()
 	}
 	return compared, compared.compareAllRows(ctx, pairs...)
 }
@@ -154,7 +158,7 @@ func (c *comparison) chooseTablesWithValues(ctx context.Context, scope Scope) ([
 	return pairs, nil
 }
 
-func (c *comparison) listDifferingTables(scope Scope) (tables []DifferingTable) {
+func (c *comparison) listDifferingTables(scope Scope) (tables []DifferingTable, grown []ChangedTable) {
 	for _, pair := range c.listComparablePairs() {
 		table := DifferingTable{
 			TableDifference:   pair.summarize(),
@@ -164,16 +168,20 @@ func (c *comparison) listDifferingTables(scope Scope) (tables []DifferingTable) 
 		}
 
 		isTooLarge := scope.WithValues && !table.AreValuesCompared
-		if table.Differs() || isTooLarge {
+		switch {
+		case table.Differs() || isTooLarge:
 			tables = append(tables, table)
+		case table.NewRows > 0:
+			grown = append(grown, ChangedTable{table.Table, table.NewRows})
 		}
 	}
 
 	slices.SortStableFunc(tables, func(a, b DifferingTable) int {
-		byRows := cmp.Compare(b.MissingRows+b.ChangedRows, a.MissingRows+a.ChangedRows)
+		byRows := CompareDifferences(a.TableDifference, b.TableDifference)
 		return cmp.Or(compareFalseFirst(a.IsShortLived, b.IsShortLived), byRows)
 	})
-	return tables
+	slices.SortStableFunc(grown, func(a, b ChangedTable) int { return cmp.Compare(b.Rows, a.Rows) })
+	return tables, grown
 }
 
 // addSkippedTables counts the rows of the tables whose keys dbbot could not compare.

@@ -54,6 +54,8 @@ func (c *comparison) compareSelectedRows(ctx context.Context, pair *tablePair) e
 	if max(len(liveKeys), len(copiedKeys)) > c.pageRows() {
 		return c.compareAllRows(ctx, pair)
 	}
+
+	pair.MayMissRecreatedRows = len(pair.contentColumns) > 0
 	return c.compareKeys(ctx, pair, sortedUnique(slices.Concat(liveKeys, copiedKeys)))
 }
 

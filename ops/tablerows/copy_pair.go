@@ -24,6 +24,7 @@ type tablePair struct {
 	stillChanged addressSet // that differ in other columns too, or are not selected
 	referring    addressSet // that are missing and refer to missing rows, but were not deleted with them
 	cleared      addressSet // whose references to missing rows were cleared
+	reassigned   addressSet // that referred to missing rows, and that somebody has given another reference
 
 	clearedByColumn map[string]*addressSet
 	copiedRows      int64 // that dbbot has compared
@@ -31,6 +32,7 @@ type tablePair struct {
 	exactColumns    []string         // whose values may be overwritten; one long hash covers them
 	countedColumns  []string         // the others that dbbot compares; each has a short hash
 	changesByColumn map[string]int64 // the selected rows that differ in each of countedColumns
+	contentColumns  []string         // by which dbbot recognises recreated rows; empty if it does not look for them
 
 	changedColumns                     []string
 	liveConditionSQL, copyConditionSQL string // select changed rows, and missing rows
@@ -127,6 +129,7 @@ func (t *tablePair) summarize() TableDifference {
 	difference.HasLostRowSecurity = t.live != nil && t.copied.HasRowSecurity && !t.live.HasRowSecurity
 	difference.MissingRows = int64(t.missing.count)
 	difference.ClearedRows = int64(t.cleared.count)
+	difference.ReassignedRows = int64(t.reassigned.count)
 	difference.StillChangedRows = int64(t.stillChanged.count)
 	difference.ChangedColumns = t.listChangedColumns()
 	difference.IsUnreferenced = !slices.ContainsFunc(t.copied.ReferredBy, func(f foreignKey) bool {

@@ -115,8 +115,7 @@ func (c *comparison) newSample(pair *tablePair, column numberedColumn) numberSam
 	sample := numberSample{pair: pair, id: column, columns: withoutNames(pair.columns, pair.live.KeyColumns)}
 	sample.creationColumn, _ = ops.Find(sample.columns, func(name string) bool {
 		isKnownToDiffer := len(c.selection.Columns) > 0 && slices.Contains(pair.changedColumns, name)
-		isTime := strings.HasPrefix(pair.live.findColumn(name).Type, "timestamp")
-		return creationColumnName.MatchString(name) && isTime && !isKnownToDiffer
+		return pair.live.findColumn(name).isCreationTime() && !isKnownToDiffer
 	})
 	return sample
 }
@@ -154,7 +153,7 @@ func (c *comparison) checkSamples(ctx context.Context, empty []numberSample) err
 	return &ops.Error{
 		Message: "New rows of " + ops.PrintableName(reissued.pair.live.BareName) + " have the ids of other rows " +
 			"in the copy, as after a reset. Restoring rows would mix old and new data. Nothing was changed.",
-		Hint: "To go back to the copy's data, choose “Replace data” on the card of the copy. " +
+		Hint: "To go back to the copy's data, choose “Replace data” among the copy's differences. " +
 			"That removes the new rows.",
 		Cause: ErrReissuedKeys,
 	}

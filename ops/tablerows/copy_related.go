@@ -97,11 +97,16 @@ func (c *comparison) findReferences(
 	return references, runLinkSearches(ctx, c.copied.conn, searches...)
 }
 
-// mayHaveUnknownRows is false if dbbot has compared all rows of the referring table, and no reference was cleared.
+// mayHaveUnknownRows is false if dbbot has compared all rows of the referring table, and no reference has changed.
 func (c *comparison) mayHaveUnknownRows(f foreignKey) bool {
 	known := c.findPair(f.Child)
 	hasAllMissingRows := known != nil && !known.IsRelated && c.selection.Condition == ""
-	return !hasAllMissingRows || f.OnDelete.clears()
+	if !hasAllMissingRows || f.OnDelete.clears() {
+		return true
+	}
+	return slices.ContainsFunc(f.Columns, func(name string) bool {
+		return known.changesByColumn[known.toLiveName(name)] > 0
+	})
 }
 
 // addAllReferringRows returns the rows that it has found to be missing too.
@@ -135,8 +140,12 @@ func (c *comparison) addReferringRows(ctx context.Context, f foreignKey, referri
 		}
 	}
 
-	var comparedColumns, clearedHashes []string
-	if f.OnDelete.clears() && containsAll(pair.columns, ops.Map(f.Columns, pair.toLiveName)) {
+	var clearedHashes []string
+	comparedColumns := ops.Map(f.Columns, pair.toLiveName)
+	switch {
+	case !containsAll(pair.columns, comparedColumns):
+		comparedColumns = nil
+	case f.OnDelete.clears():
 		comparedColumns = pair.columns
 		clearedHashes, err = c.readClearedHashes(ctx, f)
 		if err != nil {
@@ -150,7 +159,7 @@ func (c *comparison) addReferringRows(ctx context.Context, f foreignKey, referri
 	err = c.compareColumns(ctx, pair, &referring, comparedColumns, func(row comparedRow) {
 		switch {
 		case row.existsNow:
-			pair.addClearedReference(row, f, clearedHashes)
+			pair.addChangedReference(row, f, clearedHashes)
 		case f.OnDelete.clears():
 			pair.referring.add(row.address)
 		case pair.missing.add(row.address):
@@ -176,17 +185,26 @@ func (c *comparison) readClearedHashes(ctx context.Context, f foreignKey) ([]str
 	return hashes.split(), nil
 }
 
-// addClearedReference adds a live row if its foreign key still has the values that PostgreSQL gave it.
-func (t *tablePair) addClearedReference(row comparedRow, f foreignKey, clearedHashes []string) {
+// addChangedReference adds a live row that referred to a missing one. Its reference returns only if it still has the
+// values that PostgreSQL gave it, because somebody has chosen any others.
+func (t *tablePair) addChangedReference(row comparedRow, f foreignKey, clearedHashes []string) {
 	changed := ops.Filter(row.differingColumns, func(name string) bool { return slices.Contains(f.Columns, name) })
 	hasOtherValue := func(name string) bool {
 		i := slices.Index(f.ClearedColumns, name)
 		return i < 0 || row.liveHashes.at(slices.Index(t.columns, name)) != clearedHashes[i]
 	}
-	if len(changed) == 0 || slices.ContainsFunc(changed, hasOtherValue) {
-		return
-	}
 
+	switch {
+	case len(changed) == 0:
+	case f.OnDelete.clears() && !slices.ContainsFunc(changed, hasOtherValue):
+		t.addClearedReference(row, changed)
+	case !t.changed.has(row.address):
+		t.reassigned.add(row.address)
+		t.ReassignedColumns = append(t.ReassignedColumns, withoutNames(changed, t.ReassignedColumns)...)
+	}
+}
+
+func (t *tablePair) addClearedReference(row comparedRow, changed []string) {
 	t.cleared.add(row.address)
 	for _, name := range changed {
 		if t.clearedByColumn[name] == nil {

@@ -53,6 +53,8 @@ type ChangeResult struct {
 	Incomplete  []TableDifference // the tables whose restored rows lack the values of columns that may have been renamed
 	Unprotected []string          // the restored tables that have row security only in the copy
 
+	Differences []TableDifference // before a restore from a copy, of the tables with returning or reassigned rows
+
 	Unreferenced []string // the selected tables whose rows have returned, and to which no foreign key refers
 }
 
