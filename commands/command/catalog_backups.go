@@ -43,6 +43,7 @@ var BackupBeforeInfo = declare(CommandInfo{
 		{Name: CopyArg, Kind: NamedArg, Optional: true, Hint: "count what differs from this copy, by table and column"},
 		{Name: TableArg, Kind: NamedArg, Hint: "only in this table"},
 		{Name: PageArg, Kind: NamedArg, Hint: "a part of a long list"},
+		{Name: CopiedPointArg, Kind: NamedArg, Hint: "the time or restore point of a provider's copy"},
 	},
 })
 

@@ -18,11 +18,18 @@ const ShowDifferencesButtonName = "Show differences"
 // ConditionPlaceholder follows a line that restores rows, to show how people can limit it.
 const ConditionPlaceholder = " where <condition>"
 
+// CopiedPointArg names the restore point or the time of a provider's copy.
+const CopiedPointArg = "point"
+
 // maxNamedColumns is how many changed columns a line names.
 const maxNamedColumns = 3
 
 // CopyOf identifies a copy of a database, and builds the buttons that read it or restore from it.
-type CopyOf struct{ CopyName, Database string }
+type CopyOf struct {
+	CopyName, Database string
+
+	Point string // of a provider's copy, if the database can return to it; otherwise empty
+}
 
 // DifferencesCall takes a quoted name with its schema, or "" for all tables.
 func (c CopyOf) DifferencesCall(table string) ops.CommandCall {
@@ -31,6 +38,9 @@ func (c CopyOf) DifferencesCall(table string) ops.CommandCall {
 	if table != "" {
 		call.Args[TableArg] = unquoteName(table)
 	}
+	if c.Point != "" {
+		call.Args[CopiedPointArg] = c.Point
+	}
 	return call
 }
 
@@ -38,12 +48,25 @@ func (c CopyOf) NewDifferencesButton() answer.Button {
 	return answer.Button{Name: ShowDifferencesButtonName, Call: c.DifferencesCall("")}
 }
 
-// ColumnCall restores the old values of one column. It takes a quoted name of a table, with its schema.
-func (c CopyOf) ColumnCall(table, column string) ops.CommandCall {
+// TableCall restores the missing rows of a table. It takes a quoted name with its schema.
+func (c CopyOf) TableCall(table string) ops.CommandCall {
 	call := RestoreRowsInfo.Call(c.CopyName, c.Database)
 	call.Args[TableArg] = unquoteName(table)
-	call.Args[ColumnsArg] = JoinColumnNames([]string{column})
 	return call
+}
+
+// ColumnsCall restores the old values of columns. It takes a quoted name of a table, with its schema.
+func (c CopyOf) ColumnsCall(table string, columns ...string) ops.CommandCall {
+	call := c.TableCall(table)
+	call.Args[ColumnsArg] = JoinColumnNames(columns)
+	return call
+}
+
+// ChangedColumnsCall is an example for people to edit. It has the first columns of a table that may be damaged.
+func (c CopyOf) ChangedColumnsCall(table tablerows.TableDifference) ops.CommandCall {
+	columns := tablerows.OmitActivityTimes(table.ChangedColumns)
+	names := ops.Map(columns, func(column tablerows.ChangedColumn) string { return column.Name })
+	return c.ColumnsCall(table.NameInCopy(), names[:min(len(names), maxNamedColumns)]...)
 }
 
 // JoinColumnNames returns the value of ColumnsArg.
@@ -81,7 +104,7 @@ func DescribeChangedColumns(columns []tablerows.ChangedColumn) answer.Text {
 	return text
 }
 
-// DescribeChangedValues names the columns with most changes in all tables. It returns nil if none has changed.
+// DescribeChangedValues names the columns that may be damaged, of all tables. It returns nil if none has changed.
 func (m MissingRows) DescribeChangedValues() answer.Text {
 	var lasting, shortLived []tablerows.ChangedColumn
 	for _, table := range m.Differing {
@@ -99,5 +122,6 @@ func (m MissingRows) DescribeChangedValues() answer.Text {
 	}
 
 	slices.SortStableFunc(lasting, tablerows.CompareChangedColumns)
-	return answer.Textf("Values have changed: %v.", DescribeChangedColumns(slices.Concat(lasting, shortLived)))
+	columns := tablerows.OmitActivityTimes(slices.Concat(lasting, shortLived))
+	return answer.Textf("Values have changed: %v.", DescribeChangedColumns(columns))
 }

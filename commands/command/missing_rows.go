@@ -105,10 +105,26 @@ func describeTableLoss(loss tablerows.TableLoss) answer.Text {
 		text = answer.Textf("%v, with %s", text, answer.FormatGroupedCount(loss.RelatedRows, "related row"))
 	}
 
+	text = answer.JoinTexts(" ", answer.Textf("%v.", text), DescribeNewRows(loss.NewRows, loss.RecreatedRows))
 	if loss.IsShortLived {
-		return answer.Textf("%v. Applications often delete such rows on purpose.", text)
+		return answer.Textf("%v Applications often delete such rows on purpose.", text)
 	}
-	return answer.Textf("%v.", text)
+	return text
+}
+
+// DescribeNewRows follows the number of a table's missing rows. It returns nil if the table has no new rows.
+func DescribeNewRows(newRows, recreatedRows int64) answer.Text {
+	if newRows == 0 {
+		return nil
+	}
+
+	text := answer.Textf("%s %s new.", answer.FormatGroupedCount(newRows, "row"), ops.Plural(int(newRows), "is", "are"))
+	if recreatedRows == 0 {
+		return text
+	}
+
+	warning := answer.StrongSpan("A restore may double " + answer.FormatGroupedCount(recreatedRows, "row"))
+	return answer.Textf("%v %v, because new rows have the same values.", text, warning)
 }
 
 const restoreRowsQuestion = "Restore missing rows?"
@@ -139,8 +155,7 @@ func (m MissingRows) ListButtons() []answer.Button {
 // NewTableButton takes a quoted name with its schema.
 func (c CopyOf) NewTableButton(table string) answer.Button {
 	name := answer.ShortName(FormatQuotedName(table))
-	call := RestoreRowsInfo.Call(c.CopyName, c.Database)
-	call.Args[TableArg] = unquoteName(table)
+	call := c.TableCall(table)
 
 	effect := "dbbot copies the rows that " + name + " lacks, and the missing rows that refer to them."
 	return answer.Button{Name: "Restore " + name, Call: call, Confirm: NewRequestConfirm(restoreRowsQuestion, effect)}

@@ -137,13 +137,7 @@ func (t Tools) existingCopyError(ctx context.Context, b backup.Backup, existing 
 	refusal := ops.NewError(answer.JoinTexts(" ", lines...),
 		ops.Textf("dbbot deletes this copy %v.", ops.Time(existing.DropAt)), nil)
 
-	for _, button := range t.listButtons(plan, existing.Name, compared) {
-		suggestion := ops.Suggestion{Name: button.Name, Call: button.Call}
-		if button.Style == answer.Danger {
-			suggestion.Warning = command.DataLossWarning(b.Started)
-		}
-		refusal.Suggestions = append(refusal.Suggestions, suggestion)
-	}
+	refusal.Suggestions = toSuggestions(listButtons(plan, existing.Name, compared))
 	return refusal
 }
 

@@ -1,7 +1,6 @@
 package restores
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -21,9 +20,6 @@ import (
 const (
 	maxShownChangedTables = 6 // that the card of a copy names
 
-	// maxButtonsBeforeEarlierData keeps the way to older data visible on a phone.
-	maxButtonsBeforeEarlierData = 2
-
 	// lossSearchTimeout limits the search for missing rows. Without its result, the card offers all tables together.
 	lossSearchTimeout = 3 * time.Minute
 )
@@ -33,11 +29,12 @@ type copyComparison struct {
 	rowCounts restore.DataLoss
 	missing   comparedCopy
 
-	isCompared bool // missing is complete
+	isCompared    bool  // missing is complete
+	comparisonErr error // why it is not; nil if dbbot has not tried
 
 	earlierData    answer.Text // may be nil
 	earlierButtons []answer.Button
-	earlierNote    answer.Text // what the first of them does to the disk; may be nil
+	earlierNote    answer.Text // what the older backup does to the disk
 
 	createDatabase []ops.Suggestion // if the live database no longer exists, and dbbot can restore it under its name
 }
@@ -51,7 +48,7 @@ func (t Tools) compareWithCopy(
 		compared = t.compareWithBackup(ctx, p, copiedTables)
 	}
 
-	t.addLosses(ctx, &compared, p.Alias, copyName)
+	compared.comparisonErr = t.addLosses(ctx, &compared, p.Alias, copyName)
 	compared.missing.MissingRows = compared.missing.PreferNamedTables(t.listNamedTables(ctx, p))
 	t.addEarlierData(ctx, &compared, p)
 	return compared
@@ -79,15 +76,19 @@ func (t Tools) addEarlierData(ctx context.Context, compared *copyComparison, p r
 	compared.earlierButtons = []answer.Button{{Name: "Try the day before", Call: dayBefore}}
 }
 
-// addLosses adds nothing if dbbot could not compare the copy.
-func (t Tools) addLosses(ctx context.Context, compared *copyComparison, database, copyName string) {
+// addLosses compares the rows and values of a copy.
+func (t Tools) addLosses(ctx context.Context, compared *copyComparison, database, copyName string) error {
 	found, err := t.FindTemporaryCopy(ctx, database, copyName)
 	if err != nil {
-		return
+		return err
 	}
-	missing, err := t.compareValuesOrKeys(ctx, found, "")
+	readable, err := t.addBackupToCopy(ctx, found)
 	if err != nil {
-		return
+		return err
+	}
+	missing, err := t.compareValuesOrKeys(ctx, readable, "")
+	if err != nil {
+		return err
 	}
 
 	compared.missing = missing
@@ -98,6 +99,7 @@ func (t Tools) addLosses(ctx context.Context, compared *copyComparison, database
 			return command.FormatQuotedName(rename.New) == command.FormatQuotedName(name)
 		})
 	})
+	return nil
 }
 
 // compareWithBackup compares the numbers of rows. It omits the changes that a partial copy cannot undo.
@@ -143,7 +145,7 @@ func (c copyComparison) withoutRowCounts() copyComparison {
 	return c
 }
 
-// describeTables begins with the missing rows for which the card has buttons.
+// describeTables begins with the missing rows.
 func (c copyComparison) describeTables() []answer.Text {
 	var lines []answer.Text
 	switch {
@@ -195,13 +197,16 @@ func (c copyComparison) describeTables() []answer.Text {
 // describeValues names the changed columns, and says which values dbbot has not compared.
 func (c copyComparison) describeValues() []answer.Text {
 	switch {
+	case c.comparisonErr != nil:
+		cause := command.DescribeCause(c.comparisonErr, "The database")
+		return []answer.Text{answer.Textf("dbbot has not compared the rows of the copy. %v", cause)}
 	case !c.isCompared:
 		return answer.NonEmptyLines("dbbot has not compared the rows of the copy.")
 	case !c.missing.hasValues:
 		return answer.NonEmptyLines(c.missing.explainMissingValues())
 	}
 
-	lines := answer.NonEmptyTexts(c.missing.DescribeChangedValues())
+	lines := answer.NonEmptyTexts(c.missing.DescribeChangedValues(), DescribeUnreadBackup(c.missing.backupFault))
 	large := ops.Filter(c.missing.Differing, func(t tablerows.DifferingTable) bool { return !t.AreValuesCompared })
 	if len(large) == 0 {
 		return lines
@@ -243,74 +248,9 @@ func (c copyComparison) describeNoLoss() answer.Text {
 		text = answer.Textf("%v, but dbbot could not compare %v", text, answer.LiteralNames(names))
 	}
 	if !c.isUnchanged() {
-		return answer.Textf("%v. Look at the differences before you try older data.", text)
+		return answer.Textf("%v. If you miss rows, try older data. For wrong values, look at the differences.", text)
 	}
 	return answer.Textf("%v. If rows are lost, that happened earlier.", text)
-}
-
-// listRowButtons begins with the earlier data only if this copy cannot help.
-func (c copyComparison) listRowButtons() []answer.Button {
-	buttons := c.missing.ListButtons()
-	differences := []answer.Button{c.missing.NewDifferencesButton()}
-	if c.hasNoLostRows() && len(c.missing.Tables) == 0 {
-		buttons = nil
-	}
-
-	switch {
-	case c.missing.IsReset:
-	case c.isUnchanged():
-		return slices.Concat(c.earlierButtons, buttons, differences)
-	case c.hasNoLostRows():
-		return slices.Concat(differences, c.earlierButtons, buttons)
-	case len(c.missing.DroppedTables) > 0 && !c.missing.HasLostRows():
-		buttons = slices.Insert(buttons, 0, c.missing.NewTableButton(c.missing.DroppedTables[0]))
-	}
-
-	position := maxButtonsBeforeEarlierData
-	if c.missing.IsReset { // the button for the whole database comes first
-		position--
-	}
-	return slices.Insert(buttons, min(position, len(buttons)), slices.Concat(c.earlierButtons, differences)...)
-}
-
-// hasNamedLoss reports whether an alarm or the person has named the first table that the card offers.
-func (c copyComparison) hasNamedLoss() bool {
-	if c.missing.HasLostRows() {
-		return c.missing.IsNamed(c.missing.Tables[0].Table)
-	}
-	return len(c.missing.DroppedTables) > 0 && c.missing.IsNamed(c.missing.DroppedTables[0])
-}
-
-// listButtons begins with the button that most probably brings the data back. It is green only with evidence.
-func (t Tools) listButtons(p rewindPlan, copyName string, compared copyComparison) []answer.Button {
-	compared.missing.CopyOf = command.CopyOf{CopyName: copyName, Database: p.Alias}
-	rowButtons := compared.listRowButtons()
-	var databaseButtons []answer.Button
-
-	warning := command.DataLossWarning(p.Point.At)
-	switch {
-	case len(compared.createDatabase) > 0:
-		create := compared.createDatabase[0]
-		rowButtons = nil
-		databaseButtons = []answer.Button{{Name: create.Name, Style: answer.Primary, Call: create.Call}}
-	case p.RestorePlan != nil:
-		over := command.RestoreOverInfo.Call(string(p.RestorePlan.ID), p.Alias)
-		databaseButtons = []answer.Button{command.RestoreDataButton(over, warning)}
-	case p.CanPutBack:
-		live := command.RewindLiveInfo.Call(cmp.Or(p.Point.Name, answer.FormatExactTime(p.Point.At)), p.Alias)
-		databaseButtons = []answer.Button{command.RestoreDataButton(live, warning)}
-	}
-
-	deleteCopy := []answer.Button{{Name: "Delete copy", Call: command.RewindForgetInfo.Call(copyName, p.Alias)}}
-	if compared.missing.IsReset || len(rowButtons) == 0 {
-		return slices.Concat(databaseButtons, rowButtons, deleteCopy)
-	}
-
-	recommendsEarlierData := compared.isUnchanged() && len(compared.earlierButtons) > 0
-	if compared.hasNamedLoss() || recommendsEarlierData {
-		rowButtons[0].Style = answer.Primary
-	}
-	return slices.Concat(rowButtons, databaseButtons, deleteCopy)
 }
 
 // temporaryCopyView names the copy. It does not show the address, because that would open the copy to everybody in
@@ -336,7 +276,7 @@ func (t Tools) temporaryCopyView(view answer.View, p rewindPlan, copyName string
 		ID: "copy", Title: "Copy",
 		Summary: answer.Text{answer.LiteralName(copyName), {Text: ", until "}, until},
 		Lines:   append(compared.describeTables(), answer.NonEmptyLines(access)...),
-		Buttons: t.listButtons(p, copyName, compared),
+		Buttons: listButtons(p, copyName, compared),
 	}
 	view.AddSection(section)
 
@@ -347,7 +287,10 @@ func (t Tools) temporaryCopyView(view answer.View, p rewindPlan, copyName string
 	view.Short.AddParagraph(ops.NoSeverity, compared.withoutRowCounts().describeTables()...)
 	view.Short.Buttons = section.Buttons
 	view.Short.Notes = append(view.Short.Notes, answer.Textf("%s dbbot deletes the copy %v.", access, until))
-	if compared.earlierNote != nil {
+	offersOlderBackup := slices.ContainsFunc(section.Buttons, func(button answer.Button) bool {
+		return button.Name == backups.TryOlderBackupButtonName
+	})
+	if offersOlderBackup {
 		view.Short.Notes = append(view.Short.Notes, compared.earlierNote)
 	}
 	return view

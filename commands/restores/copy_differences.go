@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/tablerows"
 )
 
@@ -19,6 +20,8 @@ type wantedDifferences struct {
 	copyName  string
 	table     string // empty for all tables
 	typedPage string // empty for the first page
+
+	typedPoint string // see command.CopyOf
 }
 
 func parseWantedDifferences(v command.Values) wantedDifferences {
@@ -26,6 +29,8 @@ func parseWantedDifferences(v command.Values) wantedDifferences {
 		copyName:  v.Word(command.CopyArg),
 		table:     v.Word(command.TableArg),
 		typedPage: v.Word(command.PageArg),
+
+		typedPoint: v.Word(command.CopiedPointArg),
 	}
 }
 
@@ -53,7 +58,8 @@ type comparedCopy struct {
 	isPartial bool // it has the rows of only some tables
 	hasValues bool // dbbot has compared values, too
 
-	valuesErr error // why it has not
+	valuesErr   error      // why it has not
+	backupFault *ops.Error // why the copy's backup could not be read
 }
 
 func (c comparedCopy) explainMissingValues() string {
@@ -63,18 +69,28 @@ func (c comparedCopy) explainMissingValues() string {
 	return answer.JoinNonEmpty(" ", "dbbot could not compare the values.", ops.ErrorMessage(c.valuesErr, ""))
 }
 
-// compareCopy reads both databases.
-func (t Tools) compareCopy(ctx context.Context, found TemporaryCopy, scope tablerows.Scope) (comparedCopy, error) {
-	compared := comparedCopy{isPartial: found.IsPartial, hasValues: scope.WithValues, withoutRows: found.WithoutRows}
-	compared.CopyOf = command.CopyOf{CopyName: found.CopyName, Database: found.Alias}
+// comparableCopy is a copy, and the backup from which it was made.
+type comparableCopy struct {
+	TemporaryCopy
+	source postgres.Reading[backup.Backup]
+}
 
+func (t Tools) addBackupToCopy(ctx context.Context, found TemporaryCopy) (comparableCopy, error) {
 	source, err := found.ReadBackup(ctx, t.BackupReader)
-	if err != nil {
-		return compared, err
-	}
+	return comparableCopy{TemporaryCopy: found, source: source}, err
+}
 
+// compareCopy reads both databases.
+func (t Tools) compareCopy(
+	ctx context.Context, found comparableCopy, scope tablerows.Scope,
+) (compared comparedCopy, err error) {
+	compared = comparedCopy{isPartial: found.IsPartial, hasValues: scope.WithValues, withoutRows: found.WithoutRows}
+	compared.CopyOf = found.copyOf()
+	compared.backupFault = found.source.Fault
+
+	lastFileNode := found.source.Value.LastFileNode
 	host := found.ProviderHost
-	compared.Losses, err = t.Losses.FindLosses(ctx, found.Alias, found.CopyName, host, source.LastFileNode, scope)
+	compared.Losses, err = t.Losses.FindLosses(ctx, found.Alias, found.CopyName, host, lastFileNode, scope)
 	compared.IsReset = compared.IsReset && !found.IsPartial // its other tables are empty
 	return compared, err
 }
@@ -87,7 +103,7 @@ func (t Tools) answerDifferences(
 	if err != nil {
 		return answer.View{}, err
 	}
-	target, found, err := t.findCopyOfAny(ctx, targets, wanted.copyName)
+	target, named, err := t.findCopyOfAny(ctx, targets, wanted.copyName)
 	if err != nil {
 		return answer.View{}, err
 	}
@@ -97,18 +113,28 @@ func (t Tools) answerDifferences(
 		return answer.View{}, &ops.Error{Message: reason, Hint: "See your permissions with /db whoami."}
 	}
 
-	compared, err := t.compareValuesOrKeys(ctx, found, wanted.table)
+	found, err := t.addBackupToCopy(ctx, named)
 	if err != nil {
 		return answer.View{}, err
 	}
-	return differencesView{comparedCopy: compared, table: wanted.table, page: page, target: target}.build()
+
+	view := differencesView{table: wanted.table, page: page, target: target}
+	if wanted.table == "" {
+		view.wholeCopy = t.offerWholeCopy(ctx, found, wanted.typedPoint)
+	}
+	view.comparedCopy, err = t.compareValuesOrKeys(ctx, found, wanted.table)
+	if err != nil {
+		return answer.View{}, command.WithSuggestions(err, toSuggestions(view.wholeCopy.buttons))
+	}
+	view.Point = wanted.typedPoint
+	return view.build()
 }
 
 // valueSearchTimeout leaves time for a comparison of the keys alone.
 const valueSearchTimeout = 90 * time.Second
 
 // compareValuesOrKeys still finds the missing rows if the server fails at the values of all tables.
-func (t Tools) compareValuesOrKeys(ctx context.Context, found TemporaryCopy, table string) (comparedCopy, error) {
+func (t Tools) compareValuesOrKeys(ctx context.Context, found comparableCopy, table string) (comparedCopy, error) {
 	if table != "" {
 		return t.compareCopy(ctx, found, tablerows.Scope{Table: table, WithValues: true})
 	}

@@ -113,9 +113,9 @@ func TestCardPointsToOlderDataOnlyIfTheCopyCannotHelp(t *testing.T) {
 		differences    fakeDifferences
 		want, unwanted string
 	}{
-		{fakeDifferences{}, "that happened earlier", "Look at the differences"},
-		{withDifferingTables(newChangedTable("carts", 1)), "Look at the differences", "that happened earlier"},
-		{fakeDifferences{valuesErr: ops.ErrUnavailable}, "Look at the differences", "that happened earlier"},
+		{fakeDifferences{}, "that happened earlier", "look at the differences"},
+		{withDifferingTables(newChangedTable("carts", 1)), "look at the differences", "that happened earlier"},
+		{fakeDifferences{valuesErr: ops.ErrUnavailable}, "look at the differences", "that happened earlier"},
 		{fakeDifferences{losses: tablerows.Losses{Uncompared: shrunk}}, "log has 5 rows fewer", "No row of this"},
 		{fakeDifferences{losses: tablerows.Losses{Renamed: renamed}}, "coupons is now called vouchers", "not in the"},
 	} {

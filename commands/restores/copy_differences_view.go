@@ -20,6 +20,8 @@ type differencesView struct {
 	table  string // empty for all tables
 	page   int    // from 1 on
 	target ops.Target
+
+	wholeCopy wholeCopyOffer // zero for one table
 }
 
 // differenceEntry is a line about a table or a column.
@@ -40,12 +42,20 @@ func (d differencesView) build() (answer.View, error) {
 	short.Lead = answer.Textf("%v, compared with %v. Users also edit and delete rows on purpose.",
 		answer.StrongSpan(answer.FormatTarget(d.target)), answer.LiteralName(d.CopyName))
 
-	if len(entries) == 1 && len(d.Differing) == 1 && d.Differing[0].AreValuesCompared {
+	hasOneTable := len(entries) == 1 && len(d.Differing) == 1 && d.Differing[0].AreValuesCompared
+	if hasOneTable {
 		d.addTable(short, d.Differing[0])
 	} else {
 		d.addOverview(short, entries)
 	}
-	short.AddParagraph(ops.NoSeverity, d.describeGaps()...)
+
+	grown := d.describeGrownTables()
+	short.AddParagraph(ops.NoSeverity, append([]answer.Text{grown}, d.describeGaps()...)...)
+	if d.table == "" && !hasOneTable && len(d.Tables) > 0 {
+		const text = "Missing rows return with the rows that refer to them. New rows stay."
+		short.AddParagraph(ops.NoSeverity, answer.PlainText(text)).Buttons = d.ListButtons()
+	}
+	short.AddParagraph(ops.NoSeverity, d.wholeCopy.text).Buttons = d.wholeCopy.buttons
 	if d.table != "" {
 		short.Buttons = []answer.Button{{Name: "Show all tables", Call: d.DifferencesCall("")}}
 	}
@@ -53,6 +63,9 @@ func (d differencesView) build() (answer.View, error) {
 	view := answer.View{Title: "Differences from a copy", Lead: short.Lead, Short: short}
 	view.Buttons = answer.RefreshAndShareButtons()
 	view.AddTable(d.buildCountsTable())
+	if grown != nil {
+		view.AddSection(answer.Section{ID: "new_rows", Title: "New rows", Summary: grown})
+	}
 	if lines := slices.Concat(d.describeOtherTables(), d.describeGaps()); len(lines) > 0 {
 		view.AddSection(answer.Section{ID: "not_compared", Title: "Not compared", Lines: lines})
 	}
@@ -149,6 +162,7 @@ func describeDifferingTable(table tablerows.DifferingTable) answer.Text {
 	if table.MissingRows > 0 {
 		parts = append(parts, answer.Textf("%s.", formatMissingRows(table)))
 	}
+	parts = append(parts, command.DescribeNewRows(table.NewRows, table.RecreatedRows))
 	if table.ChangedRows > 0 {
 		parts = append(parts, answer.Textf("Changed: %v.", command.DescribeChangedColumns(table.ChangedColumns)))
 	}
@@ -169,6 +183,26 @@ func formatMissingRows(table tablerows.DifferingTable) string {
 func describeDroppedColumns(table tablerows.DifferingTable) answer.Text {
 	names := ops.Map(table.DroppedColumns, func(c tablerows.DroppedColumn) string { return c.Name })
 	return answer.Textf("Only the copy has %v.", answer.LiteralNames(names))
+}
+
+// maxNamedGrownTables is small, because nearly every table that is in use has new rows.
+const maxNamedGrownTables = 3
+
+// describeGrownTables names the tables that differ only by new rows. It returns nil if there are none.
+func (d differencesView) describeGrownTables() answer.Text {
+	if len(d.Grown) == 0 {
+		return nil
+	}
+
+	named := d.Grown[:min(len(d.Grown), maxNamedGrownTables)]
+	text := answer.JoinTexts(", ", ops.Map(named, func(table tablerows.ChangedTable) answer.Text {
+		name := answer.LiteralName(command.FormatQuotedName(table.Table))
+		return answer.Textf("%s in %v", answer.GroupThousands(table.Rows), name)
+	})...)
+	if others := len(d.Grown) - len(named); others > 0 {
+		text = answer.Textf("%v, and some in %s", text, ops.FormatCount(others, "other table"))
+	}
+	return answer.Textf("Tables with only new rows: %v.", text)
 }
 
 // describeOtherTables has a line for each table whose rows dbbot cannot restore now.
@@ -200,7 +234,8 @@ func (d differencesView) describeGaps() (lines []answer.Text) {
 	if d.isPartial {
 		lines = append(lines, answer.PlainText("The copy has the rows of only some tables."))
 	}
-	return append(lines, answer.NonEmptyLines(d.withoutRows.Describe())...)
+	lines = append(lines, answer.NonEmptyLines(d.withoutRows.Describe())...)
+	return append(lines, answer.NonEmptyTexts(DescribeUnreadBackup(d.backupFault))...)
 }
 
 func (d differencesView) addTable(short *answer.View, table tablerows.DifferingTable) {
@@ -208,9 +243,10 @@ func (d differencesView) addTable(short *answer.View, table tablerows.DifferingT
 	var counts []string
 	if table.MissingRows > 0 {
 		counts = append(counts, answer.FormatGroupedCount(table.MissingRows, "missing row"))
-		paragraph := short.AddParagraph(ops.NoSeverity, answer.Textf("%s.", formatMissingRows(table)))
-		paragraph.Buttons = []answer.Button{d.NewTableButton(table.NameInCopy())}
-		paragraph.Buttons[0].Name = "Restore missing rows"
+		d.addMissingRows(short, table)
+	}
+	if table.NewRows > 0 {
+		counts = append(counts, answer.FormatGroupedCount(table.NewRows, "new row"))
 	}
 	if table.ChangedRows > 0 {
 		counts = append(counts, answer.FormatGroupedCount(table.ChangedRows, "changed row"))
@@ -225,6 +261,19 @@ func (d differencesView) addTable(short *answer.View, table tablerows.DifferingT
 	short.Title = name + " has " + answer.JoinNonEmpty(", ", counts...)
 }
 
+func (d differencesView) addMissingRows(short *answer.View, table tablerows.DifferingTable) {
+	newRows := command.DescribeNewRows(table.NewRows, table.RecreatedRows)
+	lines := []answer.Text{answer.JoinTexts(" ", answer.Textf("%s.", formatMissingRows(table)), newRows)}
+	if table.RecreatedRows > 0 {
+		line := "/db " + command.FormatCall(d.TableCall(table.NameInCopy())) + command.ConditionPlaceholder
+		lines = append(lines, answer.Textf("To restore only the lost rows: %v", answer.LiteralSpan(line)))
+	}
+
+	button := d.NewTableButton(table.NameInCopy())
+	button.Name = command.CopyRowsBackText
+	short.AddParagraph(ops.NoSeverity, lines...).Buttons = []answer.Button{button}
+}
+
 func (d differencesView) addColumns(short *answer.View, table tablerows.DifferingTable) {
 	entries := ops.Map(table.ChangedColumns, func(column tablerows.ChangedColumn) differenceEntry {
 		line := answer.Textf("%v has changed in %s of %s.", answer.LiteralName(column.Name),
@@ -233,8 +282,8 @@ func (d differencesView) addColumns(short *answer.View, table tablerows.Differin
 	})
 	d.addPage(short, entries, "columns")
 
-	line := "/db " + command.FormatCall(d.ColumnCall(table.NameInCopy(), table.ChangedColumns[0].Name))
-	const text = "Restoring a column also overwrites its later edits. To restore only some rows: %v"
+	line := "/db " + command.FormatCall(d.ChangedColumnsCall(table.TableDifference))
+	const text = "Restoring a column also overwrites its later edits. To choose the columns and rows: %v"
 	short.Notes = append(short.Notes, answer.Textf(text, answer.LiteralSpan(line+command.ConditionPlaceholder)))
 }
 
@@ -243,7 +292,7 @@ func (d differencesView) newColumnButton(table tablerows.DifferingTable, column 
 	effect := name + " gets its values from the copy. That overwrites its later edits too. Other columns do not change."
 	return answer.Button{
 		Name:    "Restore " + name,
-		Call:    d.ColumnCall(table.NameInCopy(), column),
+		Call:    d.ColumnsCall(table.NameInCopy(), column),
 		Confirm: command.NewRequestConfirm("Restore the old values?", effect),
 	}
 }
@@ -258,6 +307,7 @@ func (d differencesView) buildCountsTable() answer.Table {
 			{ID: "column", Name: "Column"},
 			{ID: "missing_rows", Name: "Missing", AlignRight: true},
 			{ID: "changed_rows", Name: "Changed", AlignRight: true},
+			{ID: "new_rows", Name: "New", AlignRight: true},
 		},
 	}
 
@@ -267,11 +317,12 @@ func (d differencesView) buildCountsTable() answer.Table {
 		if !table.AreValuesCompared {
 			changed = answer.PlainText("not compared")
 		}
-		counts.Rows = append(counts.Rows, []answer.Text{name, nil, answer.NumberText(table.MissingRows), changed})
+		missing := answer.NumberText(table.MissingRows)
+		counts.Rows = append(counts.Rows, []answer.Text{name, nil, missing, changed, answer.NumberText(table.NewRows)})
 
 		for _, column := range table.ChangedColumns {
 			columnName := answer.Text{answer.LiteralName(column.Name)}
-			counts.Rows = append(counts.Rows, []answer.Text{name, columnName, nil, answer.NumberText(column.Rows)})
+			counts.Rows = append(counts.Rows, []answer.Text{name, columnName, nil, answer.NumberText(column.Rows), nil})
 		}
 	}
 	return counts

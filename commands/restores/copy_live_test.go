@@ -78,13 +78,13 @@ func (f fakeLosses) FindLosses(
 }
 
 // The application may have deleted the rows of other tables itself.
-func TestCopyOffersTableWithMissingRowsBeforeAllTables(t *testing.T) {
+func TestCopyOffersTableWithMissingRowsInsteadOfAllTables(t *testing.T) {
 	const all = "restore rows orders_20261122_030000_7f3a orders"
 	for missing, want := range map[string]string{
 		"":                   "",
-		"carts":              all + " public.carts|" + all,
-		`"Cart" order_items`: all + " public.Cart|" + all + "|" + all + " public.order_items",
-		"one two three four": all + " public.one|" + all + "|" + all + " public.two|" + all + " public.three",
+		"carts":              all + " public.carts",
+		`"Cart" order_items`: all + " public.Cart",
+		"one two three four": all + " public.one",
 	} {
 		_, tools := restoreTools(NightlyBackups())
 		tools.Losses = fakeLosses(missing)

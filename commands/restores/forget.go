@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
+	"github.com/dbbot/dbbot/ops/postgres"
 )
 
 // DeleteTemporaryCopyCommand deletes a copy that rewind look has made, before its day is over.
@@ -46,17 +47,38 @@ type TemporaryCopy struct {
 	WithoutRows backup.OmittedTables // its backup leaves out their rows
 }
 
-// ReadBackup returns the zero value for a copy at the provider, or if the backup was deleted since.
-func (t TemporaryCopy) ReadBackup(ctx context.Context, reader backups.BackupReader) (backup.Backup, error) {
+// ReadBackup reads the backup from which the copy was made. Its value is zero for a copy at the provider, or if the
+// backup was deleted since. It fails only if another attempt may succeed, because the copy is usable without it.
+func (t TemporaryCopy) ReadBackup(
+	ctx context.Context, reader backups.BackupReader,
+) (reading postgres.Reading[backup.Backup], _ error) {
 	if t.BackupID == "" {
-		return backup.Backup{}, nil
+		return reading, nil
 	}
 
 	source, err := reader.Get(ctx, t.Alias, t.BackupID)
-	if errors.Is(err, ops.ErrUnavailable) {
-		return source, err
+	switch {
+	case errors.Is(err, ops.ErrUnavailable):
+		return reading, err
+	case err == nil:
+		reading.Value = source
+	case !errors.Is(err, backup.ErrMissing):
+		reading.Fault = command.ExplainCause(err, "The backup store")
 	}
-	return source, nil
+	return reading, nil
+}
+
+// DescribeUnreadBackup says what a comparison lacks without the copy's backup. It returns nil without a fault.
+func DescribeUnreadBackup(fault *ops.Error) answer.Text {
+	if fault == nil {
+		return nil
+	}
+	const text = "dbbot could not read the copy's backup, so it may overlook a reset of the ids. %v"
+	return answer.Textf(text, fault.MessageText())
+}
+
+func (c copyReference) copyOf() command.CopyOf {
+	return command.CopyOf{CopyName: c.CopyName, Database: c.Alias}
 }
 
 // ListTemporaryCopies lists the copies that rewind look has made, on the database's own server and at its provider.

@@ -55,7 +55,8 @@ func (f *fakeRestores) Restore(_ context.Context, database string, id backup.ID,
 		}, f.changeErr
 	case !to.DropAt.IsZero():
 		f.calls = append(f.calls, fmt.Sprintf("%s lent as %s", id, to.Name))
-		f.copies = append(f.copies, restore.RetainedDatabase{Name: to.Name, DropAt: BackupsReadAt.Add(24 * time.Hour)})
+		dropAt := BackupsReadAt.Add(24 * time.Hour)
+		f.copies = append(f.copies, restore.RetainedDatabase{Name: to.Name, BackupID: id, DropAt: dropAt})
 		return restore.Report{Name: to.Name, CopiedTables: to.Tables}, f.changeErr
 	}
 	f.calls = append(f.calls, fmt.Sprintf("%s into %s", id, to.Name))

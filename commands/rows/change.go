@@ -148,6 +148,7 @@ func (t Tools) endAndInspectOrphanedRowChange(ctx context.Context, request appro
 type copySource struct {
 	tablerows.CopyConnection
 	backup        backup.Backup // zero for a copy at the provider, or if the backup was deleted since
+	backupFault   *ops.Error    // why it could not be read otherwise
 	partialCopyOf backup.ID     // empty if the copy has the rows of all tables
 	isAtProvider  bool
 	withoutRows   backup.OmittedTables
@@ -159,10 +160,12 @@ func (t Tools) connectToTemporaryCopy(ctx context.Context, database, copyName st
 	if err != nil {
 		return source, err
 	}
-	source.backup, err = found.ReadBackup(ctx, t.BackupReader)
+	reading, err := found.ReadBackup(ctx, t.BackupReader)
 	if err != nil {
 		return source, err
 	}
+	source.backup = reading.Value
+	source.backupFault = reading.Fault
 
 	source.CopyConnection, err = t.Statements.ConnectToCopy(ctx, database, copyName, found.ProviderHost)
 	source.LastFileNode = source.backup.LastFileNode

@@ -130,32 +130,6 @@ func describeTriggerTables(effect tablerows.TriggerEffect) answer.Text {
 	return nil
 }
 
-// describeSkippedRows says why rows cannot be restored.
-func describeSkippedRows(skipped []tablerows.SkippedRows) []answer.Text {
-	return ops.Map(skipped, func(s tablerows.SkippedRows) answer.Text {
-		rows, count := joinRowCounts([]tablerows.ChangedTable{s.ChangedTable}), int(s.Rows)
-		if s.UniqueColumns != "" {
-			holder := answer.PlainText("another row")
-			if s.Holder != "" {
-				holder = answer.Textf("the row with %v", answer.LiteralName(s.Holder))
-			}
-			const text = "%v cannot return, because %s unique values are taken. For example, %v has the same %v now."
-			return answer.Textf(text, rows, ops.Plural(count, "its", "their"), holder,
-				answer.LiteralName(s.UniqueColumns))
-		}
-		if s.MissingParent == "" {
-			return answer.Textf("%v cannot return, because other rows have %s unique values now.", rows, ops.Plural(count, "its", "their"))
-		}
-		return answer.Textf("%v cannot return, because %s to missing rows of %v.",
-			rows, ops.Plural(count, "it refers", "they refer"), tableNameSpan(s.MissingParent))
-	})
-}
-
-// skippedRowsSection is nil if no rows are skipped.
-func skippedRowsSection(skipped []tablerows.SkippedRows) *answer.Section {
-	return newSentenceSection("not_restored", "Not restored", ops.Warning, describeSkippedRows(skipped))
-}
-
 // addSections adds sections whose lines are sentences to the details, and as paragraphs to the short form. It skips nil sections.
 func addSections(view *answer.View, sections ...*answer.Section) {
 	view.AddWithSeverity(sections...)
@@ -172,7 +146,7 @@ func addSections(view *answer.View, sections ...*answer.Section) {
 // addWriteEffects says what else happens when dbbot restores rows.
 func addWriteEffects(view *answer.View, write tablerows.WritePreview) {
 	addSections(view, newSentenceSection("related_rows", "Related rows", ops.Warning, describeReferencingRows(write.ReferencingTables)))
-	addSections(view, skippedRowsSection(write.Skipped), triggerSection(write.RunningTriggers, write.TriggerEffect))
+	addSections(view, triggerSection(write.RunningTriggers, write.TriggerEffect))
 
 	if len(write.RunningTriggers) > 0 {
 		const text = "dbbot's role does not own every table, so these triggers run: %v."
@@ -182,15 +156,6 @@ func addWriteEffects(view *answer.View, write tablerows.WritePreview) {
 		names := answer.LiteralNames(write.DisabledTriggers)
 		view.AddSection(answer.Section{ID: "skipped_triggers", Title: "Triggers that will not run", Summary: names})
 		view.Short.Notes = append(view.Short.Notes, answer.Textf("Triggers that will not run: %v. Writes to their tables wait meanwhile.", names))
-	}
-}
-
-// nothingRestorableError is for rows that differ, but all of which dbbot would skip.
-func nothingRestorableError(skipped []tablerows.SkippedRows) *ops.Error {
-	return &ops.Error{
-		Message: "dbbot can restore no row. " +
-			"First restore the missing rows, or change the rows that have the unique values.",
-		Hint: strings.Join(answer.FormatTexts(describeSkippedRows(skipped)), " "),
 	}
 }
 

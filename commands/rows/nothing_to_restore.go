@@ -69,9 +69,7 @@ const maxChangedTablesInRefusal = 3
 // onlyChangedRowsError leads to the columns, because whole rows would also overwrite what users have edited.
 func (r restoreCard) onlyChangedRowsError(gaps, steps string) error {
 	changed := ops.Filter(r.Differences, func(d tablerows.TableDifference) bool { return len(d.ChangedColumns) > 0 })
-	slices.SortStableFunc(changed, func(a, b tablerows.TableDifference) int {
-		return cmp.Compare(b.ChangedRows, a.ChangedRows)
-	})
+	slices.SortStableFunc(changed, tablerows.CompareDifferences)
 
 	rows := tablerows.SumChangedRows(r.changedTables())
 	message := fmt.Sprintf("No row is missing, but %s %s other values than in %s.",
@@ -83,11 +81,12 @@ func (r restoreCard) onlyChangedRowsError(gaps, steps string) error {
 
 	refusal := &ops.Error{Message: answer.JoinNonEmpty(" ", message, gaps), Hint: steps}
 	if len(changed) > 0 {
-		call := r.plan.copyOf().ColumnCall(changed[0].NameInCopy(), changed[0].ChangedColumns[0].Name)
+		call := r.plan.copyOf().ChangedColumnsCall(changed[0])
 		if r.plan.Condition != "" {
 			call.Args[command.ConditionArg] = r.plan.Condition
 		}
-		refusal.Hint = answer.JoinNonEmpty(" ", steps, "To restore one column, type /db "+command.FormatCall(call))
+		advice := "To restore values, name only the damaged columns: /db " + command.FormatCall(call)
+		refusal.Hint = answer.JoinNonEmpty(" ", steps, advice)
 	}
 
 	offer := r.offerOlderBackup(refusal)
@@ -95,7 +94,8 @@ func (r restoreCard) onlyChangedRowsError(gaps, steps string) error {
 		Name: command.ShowDifferencesButtonName,
 		Call: r.plan.copyOf().DifferencesCall(r.plan.Table),
 	}
-	offer.Suggestions = slices.Insert(offer.Suggestions, 0, differences)
+	position := len(r.older.Buttons()) // the first buttons of the differences would overwrite values
+	offer.Suggestions = slices.Insert(offer.Suggestions, position, differences)
 	return offer
 }
 

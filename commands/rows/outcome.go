@@ -52,12 +52,16 @@ func (r rowChangePlan) outcomeView(request approval.Request, result *tablerows.C
 		view.AddSection(kept)
 	}
 
-	addSections(&view, r.missedFilesSection(), r.omittedValuesSection())
+	if result != nil {
+		addSections(&view, skippedRowsSection(result.Skipped))
+	}
+	addSections(&view, r.restoredDoublesSection(result), r.missedFilesSection(), r.omittedValuesSection())
 	if result == nil {
 		addSections(&view, unsavedTriggersSection(request))
 	} else {
 		addSections(&view, lostRowSecuritySection(result.Unprotected), r.incompleteRowsSection(result.Incomplete))
-		addSections(&view, skippedRowsSection(result.Skipped), triggerChangesSection(*result))
+		addSections(&view, triggerChangesSection(*result))
+		addSections(&view, newRowsSection(result.Differences), r.reassignedRowsSection(result.Differences))
 	}
 
 	if canUndo {

@@ -55,6 +55,8 @@ type rowChangePlan struct {
 
 	OtherMigrations []toolhistory.Change `json:"other_migrations,omitempty"` // the same for tools without a folder
 
+	RecreatedRows []tablerows.ChangedTable `json:"recreated,omitempty"` // for the result after a crash
+
 	IsUpperLimit bool `json:"at_most,omitempty"` // RowCount includes rows that only the run compares
 
 	isApproved bool // this is the check before the run, whose card nobody sees
@@ -85,6 +87,7 @@ func rowApprovalCovers(approvedPlan, newPlan rowChangePlan) bool {
 	mayFit := newPlan.IsUpperLimit || newPlan.RowCount <= maxApprovedRows(approvedPlan.RowCount)
 	fits := mayFit && len(findNewSideTables(approvedPlan, newPlan)) == 0
 	newPlan.RowCount, newPlan.RelatedTables, newPlan.IsUpperLimit = approvedPlan.RowCount, approvedPlan.RelatedTables, approvedPlan.IsUpperLimit
+	newPlan.RecreatedRows = approvedPlan.RecreatedRows // the result counts them again
 	if !omitsMoreValues(approvedPlan, newPlan) {
 		newPlan.OmittedColumns = approvedPlan.OmittedColumns
 	}

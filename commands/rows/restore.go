@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
@@ -76,6 +77,7 @@ func (t Tools) planRowRestore(ctx context.Context, plan rowChangePlan) (planned 
 	plan.MissedFiles = ops.Map(preview.MissedFiles, func(file tablerows.MissedFile) string { return file.Name })
 	plan.RowCount, plan.Triggers = preview.TotalRows(), preview.TriggerEffect
 	plan.IsUpperLimit = preview.Estimate != nil
+	plan.RecreatedRows = countRecreatedRows(preview.Differences)
 	plan.RelatedTables = namesOfReferencingTables(preview.ReferencingTables)
 	for _, d := range preview.Differences {
 		if d.IsRelated && d.MissingRows > 0 {
@@ -84,6 +86,7 @@ func (t Tools) planRowRestore(ctx context.Context, plan rowChangePlan) (planned 
 	}
 
 	card := restoreCard{plan: plan, CopyPreview: preview, partialCopyOf: source.partialCopyOf, later: later}
+	card.backupFault = source.backupFault
 	card.withoutRows = selectOmittedTables(source.withoutRows, plan, preview.Differences)
 	if plan.RowCount == 0 {
 		if source.backup.ID != "" {
@@ -106,6 +109,7 @@ type restoreCard struct {
 
 	partialCopyOf backup.ID // empty if the copy has the rows of all tables
 	older         backups.OlderBackups
+	backupFault   *ops.Error // why the copy's backup could not be read
 
 	later laterMigrations
 
@@ -114,16 +118,8 @@ type restoreCard struct {
 	otherLosses answer.Text // see findLoneTable; nil if no other table lacks rows
 }
 
-// countRows returns the tables for which count is not 0.
-func (r restoreCard) countRows(count func(tablerows.TableDifference) int64) []tablerows.ChangedTable {
-	all := ops.Map(r.Differences, func(d tablerows.TableDifference) tablerows.ChangedTable {
-		return tablerows.ChangedTable{Table: d.Table, Rows: count(d)}
-	})
-	return ops.Filter(all, func(t tablerows.ChangedTable) bool { return t.Rows > 0 })
-}
-
 func (r restoreCard) changedTables() []tablerows.ChangedTable {
-	return r.countRows(func(d tablerows.TableDifference) int64 { return d.ChangedRows })
+	return countRows(r.Differences, func(d tablerows.TableDifference) int64 { return d.ChangedRows })
 }
 
 func (r restoreCard) view() answer.View {
@@ -140,6 +136,7 @@ func (r restoreCard) view() answer.View {
 		view.Short.Title = "Restore " + answer.JoinFewNames(r.plan.Columns) + " in " + rows + " of " + formatTablesInTitle(namesOfTables(r.Tables))
 	}
 
+	addSections(&view, skippedRowsSection(r.Skipped), r.plan.plannedDoublesSection())
 	if overwritten := r.describeOverwrittenRows(); overwritten != nil {
 		view.Severity, view.Lead = ops.Warning, answer.JoinTexts(" ", view.Lead, overwritten)
 		view.Short.AddWithSeverity(answer.Paragraph(ops.Warning, overwritten, r.adviseCondition()))
@@ -152,6 +149,7 @@ func (r restoreCard) view() answer.View {
 	view.Lead = answer.JoinTexts(" ", append([]answer.Text{view.Lead}, returning...)...)
 	view.Short.AddParagraph(ops.NoSeverity, returning...)
 
+	addSections(&view, newRowsSection(r.Differences), r.plan.reassignedRowsSection(r.Differences))
 	addSections(&view, r.loneTableSection())
 	addSections(&view, lostRowSecuritySection(r.listUnprotectedTables()))
 	gaps := slices.Concat(r.describeDroppedParts(), r.describeUnmatchedColumns(), r.describeRecoverySteps())
@@ -163,6 +161,8 @@ func (r restoreCard) view() answer.View {
 		view.Short.AddParagraph(ops.NoSeverity, answer.PlainText(partialCopyText))
 	}
 	addSections(&view, r.omittedRowsSection(), r.remainingDifferencesSection())
+	unread := answer.NonEmptyTexts(restores.DescribeUnreadBackup(r.backupFault))
+	addSections(&view, newSentenceSection("not_compared", "Not compared", ops.NoSeverity, unread))
 	addWriteEffects(&view, r.WritePreview)
 
 	if r.plan.Assignments != "" {
@@ -189,7 +189,8 @@ func (r restoreCard) remainingDifferencesSection() *answer.Section {
 		severity = ops.Warning
 		lines = append(lines, answer.Textf("Triggers may have changed %v together with these rows. This does not undo that.", tables))
 	}
-	if changed := r.countRows(func(d tablerows.TableDifference) int64 { return d.StillChangedRows }); len(changed) > 0 {
+	changed := countRows(r.Differences, func(d tablerows.TableDifference) int64 { return d.StillChangedRows })
+	if len(changed) > 0 {
 		lines = append(lines, answer.Textf("Other changes since the copy stay in %v.", joinRowCounts(changed)))
 	}
 	return newSentenceSection("unsaved_changes", "Changes that stay", severity, lines)
@@ -222,19 +223,19 @@ func (r restoreCard) adviseCondition() answer.Text {
 		return nil
 	}
 
-	call := command.RestoreRowsInfo.Call(r.plan.CopyName, r.plan.Alias)
-	call.Args[command.TableArg] = r.plan.Table
-	call.Args[command.ColumnsArg] = command.JoinColumnNames(r.plan.Columns)
+	call := r.plan.copyOf().ColumnsCall(r.plan.Table, r.plan.Columns...)
 	line := "/db " + command.FormatCall(call) + command.ConditionPlaceholder
 	return answer.Textf("To keep those edits, request only the damaged rows instead: %v", answer.LiteralSpan(line))
 }
 
 func (r restoreCard) describeReturningRows() (lines []answer.Text) {
-	if missing := r.countRows(func(d tablerows.TableDifference) int64 { return d.MissingRows }); len(missing) > 0 {
+	missing := countRows(r.Differences, func(d tablerows.TableDifference) int64 { return d.MissingRows })
+	if len(missing) > 0 {
 		lines = append(lines, answer.Textf("%v %s missing. dbbot does not know who deleted a row, so rows that the application deleted also return.",
 			joinRowCounts(missing), ops.Plural(int(tablerows.SumChangedRows(missing)), "is", "are")))
 	}
-	if cleared := r.countRows(func(d tablerows.TableDifference) int64 { return d.ClearedRows }); len(cleared) > 0 {
+	cleared := countRows(r.Differences, func(d tablerows.TableDifference) int64 { return d.ClearedRows })
+	if len(cleared) > 0 {
 		lines = append(lines, answer.Textf("The references to them return in %v.", joinRowCounts(cleared)))
 	}
 

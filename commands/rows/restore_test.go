@@ -23,6 +23,7 @@ func TestRestoreRowsParsesColumnsAndCondition(t *testing.T) {
 		`users where “isActive”`:                         `users "where=""isActive"""`,
 		`users "where=note = 'where columns are'"`:       `users "where=note = 'where columns are'"`,
 		"users -- where are the columns":                 "users",
+		`users "columns=a,b" where id = 1`:               `users "columns=a,b" "where=id = 1"`,
 		"columns changed":                                `changed "columns"`,
 		"users set a = 'x', b = c where id = 1":          `users "set=a = 'x', b = c" "where=id = 1"`,
 		`set "User"."isNew" = false -- set a = 1`:        `"set=""User"".""isNew"" = false"`,

@@ -39,7 +39,8 @@ func (t Tools) stillMissingSection(
 	section := &answer.Section{ID: "still_missing", Title: "Still missing"}
 	missing, err := t.findMissingRows(ctx, plan, source, stillMissingTimeout)
 	if err != nil {
-		section.Summary = answer.PlainText("dbbot could not check whether other rows of the copy are still missing.")
+		const text = "dbbot could not check whether other rows of the copy are still missing. %v"
+		section.Summary = answer.Textf(text, command.DescribeCause(err, "The database"))
 		section.Buttons = []answer.Button{missing.NewDifferencesButton()}
 	} else {
 		section.Lines = missing.DescribeTables()
@@ -78,7 +79,8 @@ func (t Tools) describeOtherLosses(
 ) answer.Text {
 	missing, err := t.findMissingRows(ctx, plan, source, otherLossesTimeout)
 	if err != nil {
-		return answer.PlainText("dbbot could not check whether they lack rows too.")
+		return answer.Textf("dbbot could not check whether they lack rows too. %v",
+			command.DescribeCause(err, "The database"))
 	}
 
 	others := ops.Filter(missing.Tables, func(loss tablerows.TableLoss) bool { return loss.Table != lone })

@@ -113,7 +113,7 @@ func (r rowChangePlan) undoView(request approval.Request, preview tablerows.Undo
 	}
 	view.Short = answer.NewShort(ops.OK, "Undo "+request.ID.String()+": "+change+formatTablesInTitle(tables))
 
-	addSections(&view, changedColumnsSection(preview.ColumnChanges))
+	addSections(&view, skippedRowsSection(preview.Skipped), changedColumnsSection(preview.ColumnChanges))
 	addSections(&view, r.changedSinceSection(preview.LaterChanges), unsavedTriggersSection(request))
 	addWriteEffects(&view, preview.WritePreview)
 

@@ -26,7 +26,7 @@ func TestDemoShowsRestoreAlarmAndHeldReleaseInBrowser(t *testing.T) {
 	ana.typeCommand("/db restore")
 	ana.pressInMessage("Your data may still exist", "Restore to a copy")
 	lee.pressInMessage("Request #1 · pending", "Approve")
-	lee.expectText(lee.waitForMessage(restored), "rows of orders are missing", "Restore orders", "Restore all tables")
+	lee.expectText(lee.waitForMessage(restored), "rows of orders are missing", "Restore orders", "Show differences")
 	lee.saveMessagePicture(restored, "../testdata/restore.png")
 
 	runPrintedCommand(t, log, "release a bug")
