@@ -53,10 +53,8 @@ type Mark struct {
 	RequestedAt     time.Time `json:"asked,omitzero"`
 	By              string    `json:"by,omitempty"`
 	At              time.Time `json:"at"`
-	LiveName        string    `json:"of,omitempty"`  // the live database
-	OriginalComment string    `json:"was,omitempty"` // the comment before the mark replaced it
-	// the database is about to replace LiveName, which is closed meanwhile
-	IsSwapping      bool      `json:"swap,omitempty"`
+	LiveName        string    `json:"of,omitempty"`      // the live database
+	OriginalComment string    `json:"was,omitempty"`     // the comment before the mark replaced it
 	IncompleteCount int       `json:"left,omitempty"`    // number of incomplete objects and tables
 	DropAt          time.Time `json:"until,omitzero"`    // when a copy that was made to inspect a backup is dropped
 	IsPartial       bool      `json:"partial,omitempty"` // the copy has the rows of only some tables
@@ -69,6 +67,10 @@ type Mark struct {
 
 	Joined   Memberships `json:"joined,omitzero"` // on a retained database: those that its restore needed
 	CopyName string      `json:"copy,omitempty"`  // on a role: the copy that dbbot reads through it
+
+	// IsSwapping says that the database is about to replace LiveName, which is closed meanwhile. It must be the last
+	// field, because older versions find it only there.
+	IsSwapping bool `json:"swap,omitempty"`
 }
 
 // Memberships are the roles that a login has joined for the duration of a restore.

@@ -133,7 +133,7 @@ func (s *Scratch) Drop(ctx context.Context) error {
 
 // ownDatabasesSQL is the condition for scratch databases of restores, and for databases in the middle of a swap.
 const ownDatabasesSQL = `(datname ~ '^dbbot_scratch_[a-z0-9]{10}$'
-	OR shobj_description(d.oid, 'pg_database') LIKE '{"dbbot":"%"swap":true}')
+	OR shobj_description(d.oid, 'pg_database') LIKE '{"dbbot":"%"swap":true%')
 	AND pg_has_role(datdba, 'MEMBER')`
 
 // cleanUpOrphanedRestores removes the databases and roles of dead processes on the server, and reopens live databases

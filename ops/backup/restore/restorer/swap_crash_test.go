@@ -122,6 +122,14 @@ func revertFinishedRun(t *testing.T, url string, found restore.OrphanedRunOutcom
 	Must(t, err)
 }
 
+// appendFieldToMark makes a mark look like one of 0.18, which wrote other fields after that of the swap.
+func appendFieldToMark(t *testing.T, url, database string) {
+	t.Helper()
+	const commentSQL = "SELECT shobj_description(oid, 'pg_database') FROM pg_database WHERE datname = "
+	mark := QueryText(t, url, commentSQL+ops.QuoteLiteral(database))
+	clustertest.Exec(t, url, dbserver.SetCommentSQL(database, strings.TrimSuffix(mark, "}")+`,"left":1}`))
+}
+
 // If a process is killed while it undoes a restore, the live database is open and the replaced one still exists.
 func TestKilledUndoLeavesLiveDatabaseOpenAndKeepsReplacedOne(t *testing.T) {
 	testkit.SkipIfShort(t)
@@ -135,6 +143,9 @@ func TestKilledUndoLeavesLiveDatabaseOpenAndKeepsReplacedOne(t *testing.T) {
 		runUntilKilled(t, s, childTask{
 			Operation: "undo", Step: step, Occurrence: 1, URL: url, Name: db, RetainedName: r.RetainedName,
 		})
+		if step == "closed" {
+			appendFieldToMark(t, URLForDatabase(t, url, "postgres"), r.RetainedName)
+		}
 		found, err := dbserver.CleanUpAndFindRestoreOutcome(t.Context(), NewTarget(url, db))
 		all, failed := dbserver.ListReplacedDatabases(t.Context(), ops.Secret(url), db)
 		Must(t, failed)
