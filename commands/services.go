@@ -2,6 +2,7 @@ package commands
 
 import (
 	"context"
+	"log/slog"
 	"time"
 
 	"github.com/dbbot/dbbot/commands/backups"
@@ -31,6 +32,7 @@ type Services struct {
 	Policy    policy.Policy
 	Operator  string // the member id of the person whom people ask for help; may be empty
 	Version   string // of dbbot
+	Log       *slog.Logger
 
 	databases.Readers
 	ReadErrorFacts func(ctx context.Context, database string, pasted errorcause.Error) errorfacts.Report

@@ -146,6 +146,7 @@ func newMigrationTools(s Services, t Tools) migrations.Tools {
 		TaskRecords:     s.TaskRecords,
 		Alarms:          s.Alarms,
 		Backups:         t.Backups,
+		Log:             s.Log,
 	}
 }
 

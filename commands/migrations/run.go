@@ -159,6 +159,7 @@ func (m migrationChange) createRecoveryPointAndMigrate(
 		return answer.View{}, err
 	}
 	identity := approval.DatabaseIdentity{System: plan.SystemID, Database: plan.Database}
+	m.tools.recordDataUndos(ctx, request, stored, steps)
 	recording := m.tools.beginUndoRecording(request, steps)
 	report, err := m.tools.Migrator.RunSteps(ctx, plan.Alias, request, identity, steps, ops.Progress(progress))
 	if err != nil && len(report.FinishedSteps) == 0 && report.Failure == nil { // no step has begun
@@ -180,7 +181,7 @@ func (m migrationChange) createRecoveryPointAndMigrate(
 	if !plan.Steps[0].Down {
 		m.tools.offerUndo(ctx, &view, recording, report)
 	} else if err == nil {
-		m.tools.addUndoCheck(ctx, &view, plan.Alias, stored, steps)
+		m.tools.addUndoCheck(ctx, &view, request, stored, steps)
 	}
 	if err != nil {
 		view.AddSections(m.tools.migrationRepairSection(ctx, plan.Alias))

@@ -3,6 +3,7 @@ package migrations
 
 import (
 	"context"
+	"log/slog"
 
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
@@ -36,6 +37,7 @@ type Tools struct {
 	TaskRecords     task.Store             // nil like Requests
 	Alarms          command.AlarmReader    // nil like Requests
 	Backups         RecoveryPointReader
+	Log             *slog.Logger // for errors that do not fail a request; may be nil
 }
 
 // RecoveryPointReader reads the backups in dbbot's store, and what the provider can restore.

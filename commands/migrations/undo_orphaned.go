@@ -20,22 +20,33 @@ func (t Tools) offerUndoOfOrphanedRun(
 	}
 
 	*outcome = outcome.WithShortTitle(requests.PastPlanTitle(request))
-	run, err := reverse.ReadRun(ctx, t.TaskRecords, plan.Alias, int64(request.ID))
+	run, err := t.readOrphanedRun(ctx, request, plan)
 	if err != nil {
+		t.logUndoError("undo: could not look for the reverses of an interrupted run", request, err)
 		text := answer.Textf("dbbot could not look for an Undo: %s", answer.ErrorText(err))
 		outcome.Short.AddParagraph(ops.NoSeverity, text)
 		return
 	}
+	addUndoOffer(outcome, request, len(plan.Steps), len(plan.Steps), run, nil)
+}
 
-	if isStored := run.Request != 0; !isStored {
-		files := ReadMigrationFiles(ctx, t.Databases[plan.Alias].Migrations)
-		for _, step := range plan.Steps {
-			m, _ := ops.Find(files.Set.Migrations, func(m migrate.Migration) bool { return m.Name == step.Name })
-			if !m.IsReversible() {
-				run.IrreversibleFile = step.Name
-				run.Reason = "dbbot was interrupted before it could store a reverse."
-			}
+// readOrphanedRun returns the stored reverses. Without them, only a run whose files all have down files can be undone.
+func (t Tools) readOrphanedRun(ctx context.Context, request approval.Request, plan MigrationPlan) (reverse.Run, error) {
+	run, err := reverse.ReadRun(ctx, t.TaskRecords, plan.Alias, int64(request.ID))
+	if isStored := run.Request != 0; err != nil || isStored {
+		return run, err
+	}
+
+	files := ReadMigrationFiles(ctx, t.Databases[plan.Alias].Migrations)
+	if files.Err != nil {
+		return run, files.Err
+	}
+	for _, step := range plan.Steps {
+		m, _ := ops.Find(files.Set.Migrations, func(m migrate.Migration) bool { return m.Name == step.Name })
+		if !m.IsReversible() {
+			run.IrreversibleFile = step.Name
+			run.Reason = "dbbot was interrupted before it could store a reverse."
 		}
 	}
-	addUndoOffer(outcome, request, len(plan.Steps), len(plan.Steps), run, nil)
+	return run, nil
 }

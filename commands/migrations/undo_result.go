@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/reverse"
 	"github.com/dbbot/dbbot/ops/review"
+	"github.com/dbbot/dbbot/ops/review/rehearse"
 	"github.com/dbbot/dbbot/ops/tablerows"
 )
 
@@ -39,9 +40,9 @@ func (t Tools) beginUndoRecording(request approval.Request, steps []apply.Prepar
 	return recording
 }
 
-// buildRun has the reverses of the finished steps.
-func (u undoRecording) buildRun(finishedCount int) reverse.Run {
-	run := reverse.Run{Request: int64(u.request.ID), RequestedAt: u.request.RequestedAt}
+// buildRun returns the reverses of the finished steps, and the errors of those that have kept none.
+func (u undoRecording) buildRun(finishedCount int) (run reverse.Run, failures []error) {
+	run = reverse.Run{Request: int64(u.request.ID), RequestedAt: u.request.RequestedAt}
 	kept := u.rehearsed
 	for i, recorder := range u.recorders[:min(finishedCount, len(u.recorders))] {
 		if recorder == nil {
@@ -50,6 +51,7 @@ func (u undoRecording) buildRun(finishedCount int) reverse.Run {
 		recorded, err := recorder.Result()
 		if err != nil {
 			kept = kept.WithObstacle(i, reverse.Explain(err))
+			failures = append(failures, err)
 			continue
 		}
 
@@ -60,7 +62,7 @@ func (u undoRecording) buildRun(finishedCount int) reverse.Run {
 	}
 
 	run.IrreversibleFile, run.Reason = findUndoObstacle(u.steps[:finishedCount], kept)
-	return run
+	return run, failures
 }
 
 // offerUndo stores the reverses of the finished files, and adds the button or the reason to the outcome.
@@ -73,12 +75,28 @@ func (t Tools) offerUndo(ctx context.Context, outcome *answer.View, recording un
 	defer cancel()
 
 	request := recording.request
-	run := recording.buildRun(len(report.FinishedSteps))
+	run, failures := recording.buildRun(len(report.FinishedSteps))
+	for _, failure := range failures {
+		t.logUndoError("undo: the run has kept no reverse of a file", request, failure)
+	}
+
 	var err error
 	if len(run.Files) > 0 || run.Reason != "" {
 		err = reverse.SaveRun(ctx, t.TaskRecords, request.Target.Database, run)
 	}
+	if err != nil {
+		t.logUndoError("undo: could not store the reverses", request, err)
+	}
 	addUndoOffer(outcome, request, len(report.FinishedSteps), len(recording.steps), run, err)
+}
+
+// logUndoError logs an error of which the request's result has at most the message.
+func (t Tools) logUndoError(event string, request approval.Request, err error) {
+	if t.Log == nil {
+		return
+	}
+	cause := rehearse.DescribeWithoutValues(err)
+	t.Log.Warn(event, "database", request.Target.Database, "request", request.ID, "cause", cause)
 }
 
 // addUndoOffer adds the button, or why there is none. err is that of storing the run.
@@ -107,14 +125,15 @@ func addUndoOffer(
 
 // addUndoCheck says whether the objects are as before the migrations, if all steps were generated.
 func (t Tools) addUndoCheck(
-	ctx context.Context, outcome *answer.View, database string, stored storedReverses, prepared []apply.PreparedStep,
+	ctx context.Context, outcome *answer.View, request approval.Request, stored storedReverses,
+	prepared []apply.PreparedStep,
 ) {
 	if !areAllGenerated(prepared) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), outcomeReadTimeout)
 	defer cancel()
-	session := t.Migrator.NewSession(database)
+	session := t.Migrator.NewSession(request.Target.Database)
 	defer session.Close()
 
 	var object string
@@ -125,6 +144,7 @@ func (t Tools) addUndoCheck(
 	section := answer.Section{ID: "undo_check", Title: "Schema"}
 	switch {
 	case err != nil:
+		t.logUndoError("undo: could not compare the schema afterwards", request, err)
 		section.Severity = ops.Unknown
 		section.Summary = answer.Textf("dbbot could not compare the schema afterwards: %s", answer.ErrorText(err))
 	case object != "":

@@ -195,7 +195,7 @@ func (t *team) runCall(call command.BoundCall, err error) {
 	testkit.FailOnError(t.t, err)
 
 	t.runCount++
-	request := approval.Request{ID: approval.RequestID(t.runCount), RequestedAt: time.Now()}
+	request := approval.Request{ID: approval.RequestID(t.runCount), Target: Orders, RequestedAt: time.Now()}
 	_, err = call.Change.Run(t.t.Context(), request, planned.Plan, IgnoreProgress)
 	testkit.FailOnError(t.t, err)
 }

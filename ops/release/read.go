@@ -187,6 +187,10 @@ func (r *Reader) ReadLiveCommit(ctx context.Context, commit string) Reading {
 
 	missing := reading.Facts.listMissingMigrations()
 	undone := reading.Facts.Status.ListUndone(reading.Facts.listDueMigrations())
+	missing, undone, err := r.omitDataUndos(ctx, missing, undone)
+	if err != nil {
+		return Reading{Err: err}
+	}
 	return Reading{HasRun: len(missing) == 0, Missing: missing, Undone: undone}
 }
 

@@ -40,6 +40,7 @@ func (a *App) newServices(cfg config.Config) commands.Services {
 		Policy:    cfg.EffectivePolicy(),
 		Operator:  cfg.Operator,
 		Version:   version.String(),
+		Log:       a.log,
 
 		ReadErrorFacts: errorfacts.Reader{Server: a.reader}.Read,
 		Sessions:       backends.New(a.reader),

@@ -151,7 +151,7 @@ func (r *rehearsalRun) checkWritesNoStandIn(prepared *reverse.Reverse) error {
 }
 
 func (r *rehearsalRun) explainMissingReverse(err error) string {
-	r.rehearser.log.Info("rehearsal: no reverse", "database", r.options.Alias, "cause", describeWithoutValues(err))
+	r.rehearser.log.Info("rehearsal: no reverse", "database", r.options.Alias, "cause", DescribeWithoutValues(err))
 	return reverse.Explain(err)
 }
 

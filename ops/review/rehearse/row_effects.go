@@ -109,7 +109,7 @@ func (r *rehearsalRun) beginRowComparison(ctx context.Context) (finish func(old,
 		}
 		if err != nil {
 			r.rehearser.log.Warn("rehearsal: rows not compared",
-				"database", r.options.Alias, "cause", describeWithoutValues(err))
+				"database", r.options.Alias, "cause", DescribeWithoutValues(err))
 			return nil
 		}
 
@@ -119,7 +119,7 @@ func (r *rehearsalRun) beginRowComparison(ctx context.Context) (finish func(old,
 		ofNewTables, countErr := countNewTables(ctx, r.conn, old, now)
 		if countErr != nil {
 			r.rehearser.log.Warn("rehearsal: new tables not counted",
-				"database", r.options.Alias, "cause", describeWithoutValues(countErr))
+				"database", r.options.Alias, "cause", DescribeWithoutValues(countErr))
 		}
 		effects.Counts = append(effects.Counts, ofNewTables...)
 		return effects

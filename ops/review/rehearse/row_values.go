@@ -110,8 +110,8 @@ func containsName(sql, name string) bool {
 	return name != "" && isFound
 }
 
-// describeWithoutValues returns an error of a database with real rows for the log.
-func describeWithoutValues(err error) string {
+// DescribeWithoutValues returns an error of a database with real rows for the log.
+func DescribeWithoutValues(err error) string {
 	if serverError, isOfServer := errors.AsType[*pgconn.PgError](err); isOfServer {
 		message, code := redactRowError(serverError, "")
 		return message + " (" + code + ")"

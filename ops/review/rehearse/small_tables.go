@@ -49,7 +49,7 @@ func (r *rehearsalRun) trySmallTables(ctx context.Context, cacheKey string) {
 
 	err := r.findOrRunOnSmallTables(ctx, cacheKey)
 	if err != nil {
-		r.rehearser.log.Warn("rehearsal on small tables", "database", r.options.Alias, "cause", describeWithoutValues(err))
+		r.rehearser.log.Warn("rehearsal on small tables", "database", r.options.Alias, "cause", DescribeWithoutValues(err))
 		t.NoRowsReason = ops.ErrorMessage(err, "The tables could not be copied. See dbbot's log.")
 	}
 

@@ -1,0 +1,55 @@
+package migrations
+
+import (
+	"context"
+	"slices"
+
+	pg "github.com/pganalyze/pg_query_go/v6"
+
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/release"
+	"github.com/dbbot/dbbot/ops/sql/script"
+)
+
+// recordDataUndos stores which down steps change only rows, so that live code does not count as lacking their
+// migrations. It precedes the run, because a check may follow the commit at once. After an error, the alarm comes.
+func (t Tools) recordDataUndos(
+	ctx context.Context, request approval.Request, stored storedReverses, steps []apply.PreparedStep,
+) {
+	var names []string
+	for _, s := range steps {
+		if s.Step.Down && stored.changesOnlyRows(s) {
+			names = append(names, s.Step.Migration.Name)
+		}
+	}
+	if len(names) == 0 || t.TaskRecords == nil {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, outcomeReadTimeout)
+	defer cancel()
+	err := release.SaveDataUndos(ctx, t.TaskRecords, request.Target.Database, int64(request.ID), names)
+	if err != nil {
+		t.logUndoError("undo: could not record that it changes only rows", request, err)
+	}
+}
+
+// changesOnlyRows judges a generated down step by the objects that its migration has changed in the real run, and a
+// down file by the kinds of its statements.
+func (s storedReverses) changesOnlyRows(down apply.PreparedStep) bool {
+	if down.Step.File().IsGenerated {
+		_, file, isFound := s.find(down.Step.Migration.Name)
+		return isFound && len(file.Reverse.ChangedKeys) == 0
+	}
+	return down.Script.ParseError == "" && !slices.ContainsFunc(down.Script.Statements, mayChangeSchema)
+}
+
+func mayChangeSchema(s script.Statement) bool {
+	switch s.Node.GetNode().(type) {
+	case *pg.Node_InsertStmt, *pg.Node_UpdateStmt, *pg.Node_DeleteStmt, *pg.Node_MergeStmt, *pg.Node_TruncateStmt,
+		*pg.Node_TransactionStmt, *pg.Node_VariableSetStmt:
+		return false
+	}
+	return true
+}
