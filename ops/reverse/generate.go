@@ -1,10 +1,10 @@
 package reverse
 
 import (
-	"cmp"
 	"context"
 	_ "embed"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -31,6 +31,24 @@ type generator struct {
 	history toolhistory.TableName
 	wanted  Reading
 	reverse *Reverse
+
+	unsent []string // statements that share the round trip of the next batch
+}
+
+func (g *generator) newBatch() *pgx.Batch {
+	batch := &pgx.Batch{}
+	for _, sql := range g.unsent {
+		batch.Queue(sql)
+	}
+	g.unsent = nil
+	return batch
+}
+
+// read reads the copy inside the generator's transaction.
+func (g *generator) read(ctx context.Context) (Reading, error) {
+	batch := g.newBatch()
+	reading := queueObjectsInTransaction(batch, g.history, allColumns)
+	return reading, g.conn.SendBatch(ctx, batch).Close()
 }
 
 // statement is one change. It may consist of several SQL statements.
@@ -41,20 +59,17 @@ type statement struct {
 
 // generateAndProve writes the statements of a reverse for a copy that has the objects of file.After. If it succeeds,
 // the copy has those of file.Before. If there is no reverse, it returns an *ops.Error with the reason.
-func generateAndProve(ctx context.Context, conn *pgx.Conn, history toolhistory.TableName, file File, r *Reverse) error {
-	if err := connect.ExecScript(ctx, conn, "BEGIN", skipBodiesSQL); err != nil {
-		return err
-	}
-	g := generator{conn: conn, history: history, wanted: file.Before, reverse: r}
-	err := g.changeCopyBack(ctx, file)
-	if err := cmp.Or(err, connect.ExecScript(ctx, conn, "ROLLBACK")); err != nil {
-		return err
+func (g *generator) generateAndProve(ctx context.Context, reset []string, file File) error {
+	g.unsent = slices.Concat([]string{"BEGIN"}, reset, []string{skipBodiesSQL})
+	if err := g.changeCopyBack(ctx, file); err != nil {
+		return errors.Join(err, connect.ExecScript(ctx, g.conn, "ROLLBACK"))
 	}
 
-	if err := connect.ExecScript(ctx, conn, r.FormatSchemaSQL()); err != nil {
+	replay := slices.Concat([]string{"ROLLBACK"}, reset, []string{g.reverse.FormatSchemaSQL()})
+	if err := connect.ExecScript(ctx, g.conn, replay...); err != nil {
 		return &ops.Error{Message: "Its reverse failed in the rehearsal.", Cause: err}
 	}
-	result, err := ReadSums(ctx, conn, history)
+	result, err := ReadSums(ctx, g.conn, g.history)
 	if err != nil {
 		return err
 	}
@@ -64,7 +79,7 @@ func generateAndProve(ctx context.Context, conn *pgx.Conn, history toolhistory.T
 	return nil
 }
 
-func (g generator) changeCopyBack(ctx context.Context, file File) error {
+func (g *generator) changeCopyBack(ctx context.Context, file File) error {
 	if _, err := g.try(ctx, listRenames(file.Before, file.After), &g.reverse.First); err != nil {
 		return err
 	}
@@ -73,16 +88,20 @@ func (g generator) changeCopyBack(ctx context.Context, file File) error {
 	current := file.After
 	var err error
 	if len(g.reverse.First) > 0 || !file.IsLast {
-		if current, err = Read(ctx, g.conn, g.history); err != nil {
+		if current, err = g.read(ctx); err != nil {
 			return err
 		}
 	}
-	if err := g.returnStructure(ctx, current); err != nil {
+	dropped, err := g.findObjectsToDrop(ctx, current)
+	if err != nil {
+		return err
+	}
+	if err := g.returnStructure(ctx, current, dropped); err != nil || g.needsOnlyDrops(current, dropped) {
 		return err
 	}
 
 	for range maxPropertyPasses {
-		if current, err = Read(ctx, g.conn, g.history); err != nil {
+		if current, err = g.read(ctx); err != nil {
 			return err
 		}
 		changes := g.listPropertyChanges(current)
@@ -94,6 +113,19 @@ func (g generator) changeCopyBack(ctx context.Context, file File) error {
 		}
 	}
 	return nil
+}
+
+// needsOnlyDrops reports whether the copy differs only by new objects that are dropped, as after most files. No
+// property must return then, which saves a reading.
+func (g *generator) needsOnlyDrops(current, dropped Reading) bool {
+	isDropped := func(key string) bool { return dropped[key] != nil }
+	for _, key := range slices.AppendSeq(listDifferences(current, g.wanted), maps.Keys(dropped)) {
+		isGone := isDropped(key) || current.hasAncestor(current[key], isDropped)
+		if g.wanted[key] != nil || !isGone {
+			return false
+		}
+	}
+	return true
 }
 
 // renameOrder begins with the parts, because their statements name the objects that contain them.
@@ -151,11 +183,7 @@ var (
 )
 
 // returnStructure drops what is new or has changed, and creates what is missing.
-func (g generator) returnStructure(ctx context.Context, current Reading) error {
-	dropped, err := g.findObjectsToDrop(ctx, current)
-	if err != nil {
-		return err
-	}
+func (g *generator) returnStructure(ctx context.Context, current, dropped Reading) error {
 	isPart := func(o *object) bool {
 		return current.hasAncestor(o, func(key string) bool { return dropped[key] != nil && g.wanted[key] == nil })
 	}
@@ -184,7 +212,7 @@ func (g generator) returnStructure(ctx context.Context, current Reading) error {
 }
 
 // findObjectsToDrop returns the new and the changed objects, and all that depend on them.
-func (g generator) findObjectsToDrop(ctx context.Context, current Reading) (Reading, error) {
+func (g *generator) findObjectsToDrop(ctx context.Context, current Reading) (Reading, error) {
 	mayDrop := func(o *object) bool {
 		mustStay := g.wanted[o.Key] != nil && slices.Contains(kindsWithContent, o.Kind)
 		return o.DropSQL != "" && !mustStay && !slices.Contains(propertyKinds, o.Kind)
@@ -197,8 +225,12 @@ func (g generator) findObjectsToDrop(ctx context.Context, current Reading) (Read
 		}
 	}
 
-	rows, _ := g.conn.Query(ctx, dependentsSQL, slices.AppendSeq([]string{}, maps.Keys(dropped.mapByID())))
-	ids, err := pgx.CollectRows(rows, pgx.RowTo[string])
+	var ids []string
+	batch := g.newBatch()
+	batch.Queue(dependentsSQL, slices.AppendSeq([]string{}, maps.Keys(dropped.mapByID()))).
+		Query(connect.CollectInto(&ids, pgx.RowTo[string]))
+	err := g.conn.SendBatch(ctx, batch).Close()
+
 	byID := current.mapByID()
 	for _, id := range ids {
 		if o := byID[id]; o != nil && mayDrop(o) {
@@ -220,7 +252,7 @@ func findReplacement(current, wanted *object) string {
 }
 
 // isCreatedWithTable is true for the columns of a missing table, with their defaults and NOT NULL.
-func (g generator) isCreatedWithTable(o *object, current Reading) bool {
+func (g *generator) isCreatedWithTable(o *object, current Reading) bool {
 	isMissingTable := func(key string) bool { return current[key] == nil && g.wanted[key].Kind == kindTable }
 	isInline := o.Kind == kindColumn || o.Kind == kindDefault || o.Kind == kindNotNull
 	return isInline && g.wanted.hasAncestor(o, isMissingTable)
@@ -229,7 +261,7 @@ func (g generator) isCreatedWithTable(o *object, current Reading) bool {
 func buildDrop(o *object) statement { return statement{SQL: o.DropSQL, IsDrop: true} }
 
 // listDrops drops all tables with one statement, because their foreign keys may form a circle.
-func (g generator) listDrops(current Reading, objects []*object, dropped Reading) []statement {
+func (g *generator) listDrops(current Reading, objects []*object, dropped Reading) []statement {
 	slices.Reverse(objects)
 	drops := ops.Map(sortByKind(objects, partKinds), buildDrop)
 
@@ -250,7 +282,7 @@ func (g generator) listDrops(current Reading, objects []*object, dropped Reading
 }
 
 // buildEnumReplacement creates the type again, because PostgreSQL cannot remove one of its values.
-func (g generator) buildEnumReplacement(enum *object, current, dropped Reading) statement {
+func (g *generator) buildEnumReplacement(enum *object, current, dropped Reading) statement {
 	const temporaryName = "dbbot_replaced_enum"
 	sql := enum.RenameSQL + temporaryName + ";\n" + g.wanted[enum.Key].CreateSQL + ";\n"
 
@@ -283,7 +315,7 @@ func listCreations(missing []*object, current, dropped Reading) (creations []sta
 }
 
 // listPropertyChanges compares with the present copy, because a new object gets the role's default privileges.
-func (g generator) listPropertyChanges(current Reading) []statement {
+func (g *generator) listPropertyChanges(current Reading) []statement {
 	var drops, creations []*object
 	for _, key := range listDifferences(current, g.wanted) {
 		present := current[key]
@@ -302,7 +334,7 @@ func (g generator) listPropertyChanges(current Reading) []statement {
 }
 
 // try runs the statements in an order that works, and appends these to done. It returns those that fail in any order.
-func (g generator) try(ctx context.Context, statements []statement, done *[]string) (failed []statement, _ error) {
+func (g *generator) try(ctx context.Context, statements []statement, done *[]string) (failed []statement, _ error) {
 	statements = ops.Filter(statements, func(s statement) bool { return s.SQL != "" })
 	if len(statements) == 0 {
 		return nil, nil
@@ -314,12 +346,12 @@ func (g generator) try(ctx context.Context, statements []statement, done *[]stri
 	}
 
 	var succeeded []string
-	var batch pgx.Batch
+	batch := g.newBatch()
 	batch.Queue("SELECT pg_catalog.set_config('dbbot.waiting', $1, true)", string(encoded))
 	batch.Queue(tryStatementsSQL)
 	batch.Queue("SELECT current_setting('dbbot.done')::jsonb, current_setting('dbbot.waiting')::jsonb").
 		QueryRow(connect.ScanInto(&succeeded, &failed))
-	err = g.conn.SendBatch(ctx, &batch).Close()
+	err = g.conn.SendBatch(ctx, batch).Close()
 
 	*done = append(*done, succeeded...)
 	return failed, err

@@ -113,17 +113,41 @@ var textSettings = map[string]string{
 	"jit":                   "off",
 }
 
-// Read reads all objects. It leaves the settings of the session as they are.
-func Read(ctx context.Context, conn *pgx.Conn, history toolhistory.TableName) (Reading, error) {
-	return readObjects(ctx, conn, history, "*")
+const (
+	allColumns = "*"
+	sumColumns = "key, parent, sum, kind"
+)
+
+// QueueRead reads all objects, in a batch that leaves no transaction open. Its success fills the result.
+func QueueRead(batch *pgx.Batch, history toolhistory.TableName) Reading {
+	return queueObjects(batch, history, allColumns)
 }
 
-// ReadSums is Read without the SQL of the objects, for a real database.
+// ReadSums reads all objects without their SQL, for a real database. It leaves the settings of the session as they are.
 func ReadSums(ctx context.Context, conn *pgx.Conn, history toolhistory.TableName) (Reading, error) {
-	return readObjects(ctx, conn, history, "key, parent, sum, kind")
+	queue := queueObjects
+	if conn.PgConn().TxStatus() != 'I' {
+		queue = queueObjectsInTransaction
+	}
+
+	var batch pgx.Batch
+	reading := queue(&batch, history, sumColumns)
+	if err := conn.SendBatch(ctx, &batch).Close(); err != nil {
+		return nil, err
+	}
+	return reading, nil
 }
 
-func readObjects(ctx context.Context, conn *pgx.Conn, history toolhistory.TableName, columns string) (Reading, error) {
+// queueObjectsInTransaction leaves the settings of the transaction as they are.
+func queueObjectsInTransaction(batch *pgx.Batch, history toolhistory.TableName, columns string) Reading {
+	batch.Queue("SAVEPOINT dbbot_reading")
+	reading := queueObjects(batch, history, columns)
+	batch.Queue("ROLLBACK TO dbbot_reading")
+	return reading
+}
+
+// queueObjects changes the settings of the transaction.
+func queueObjects(batch *pgx.Batch, history toolhistory.TableName, columns string) Reading {
 	sql := strings.NewReplacer(
 		"{own schemas}", ops.QuoteLiteral(ownership.StateSchema)+", "+ownership.HistorySchemaNamesSQL,
 		"{records}", ownership.RecordsSQL(history),
@@ -131,27 +155,16 @@ func readObjects(ctx context.Context, conn *pgx.Conn, history toolhistory.TableN
 		"{schemas}", ownership.SchemasSQL,
 	).Replace(objectsTemplateSQL)
 
-	var objects []*object
-	var batch pgx.Batch
-	isInTransaction := conn.PgConn().TxStatus() != 'I'
-	if isInTransaction {
-		batch.Queue("SAVEPOINT dbbot_reading")
-	}
+	reading := Reading{}
 	batch.Queue(connect.TransactionSettingsSQL(textSettings))
-	batch.Queue(sql + "SELECT " + columns + " FROM objects").
-		Query(connect.CollectInto(&objects, pgx.RowToAddrOfStructByNameLax[object]))
-	if isInTransaction {
-		batch.Queue("ROLLBACK TO dbbot_reading")
-	}
-	if err := conn.SendBatch(ctx, &batch).Close(); err != nil {
-		return nil, err
-	}
-
-	reading := make(Reading, len(objects))
-	for _, o := range objects {
-		reading[o.Key] = o
-	}
-	return reading, nil
+	batch.Queue(sql + "SELECT " + columns + " FROM objects").Query(func(rows pgx.Rows) error {
+		objects, err := pgx.CollectRows(rows, pgx.RowToAddrOfStructByNameLax[object])
+		for _, o := range objects {
+			reading[o.Key] = o
+		}
+		return err
+	})
+	return reading
 }
 
 // ShareObjectsOf saves memory, by using the objects of an earlier reading that have not changed.

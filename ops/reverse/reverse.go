@@ -91,8 +91,11 @@ func (s Set) WithObstacle(step int, reason string) Set {
 }
 
 // Prepare returns the reverse of a file, for a copy that has the objects of file.After. Afterwards the copy has those
-// of file.Before. The message of an *ops.Error says why there is no reverse.
-func Prepare(ctx context.Context, conn *pgx.Conn, history toolhistory.TableName, file File) (*Reverse, error) {
+// of file.Before. reset has the statements that give the session the state in which a file begins. The message of an
+// *ops.Error says why there is no reverse.
+func Prepare(
+	ctx context.Context, conn *pgx.Conn, reset []string, history toolhistory.TableName, file File,
+) (*Reverse, error) {
 	r := &Reverse{}
 	if !file.HasDownFile {
 		if err := r.planValues(file); err != nil {
@@ -105,7 +108,8 @@ func Prepare(ctx context.Context, conn *pgx.Conn, history toolhistory.TableName,
 		return file.Before[key] == nil
 	})
 	if len(r.ChangedKeys) > 0 {
-		if err := generateAndProve(ctx, conn, history, file, r); err != nil {
+		g := &generator{conn: conn, history: history, wanted: file.Before, reverse: r}
+		if err := g.generateAndProve(ctx, reset, file); err != nil {
 			return nil, err
 		}
 	}

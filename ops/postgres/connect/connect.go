@@ -43,6 +43,7 @@ type Options struct {
 	DedicatedSession bool              // refuse a pooler: it would lose locks, snapshots and settings
 	SecondSession    *pgx.Conn         // an idle session with the same URL, which saves the check for a pooler a login; may be nil
 	IsForReader      bool              // only a Reader uses the session, so Open sets nothing in it
+	RepeatsSettings  bool              // the caller's first statement applies Settings, which saves Open a round trip
 	CancelTimeout    time.Duration     // how long a cancelled statement may take to end before the driver closes the connection
 	PinnedEndpoint   Endpoint          // connect to this one of several servers to which the URL may lead
 	EndpointRecorder *EndpointRecorder // records to which server the session connects; may be nil

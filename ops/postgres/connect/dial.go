@@ -55,7 +55,8 @@ func (o Options) dial(ctx context.Context, config *pgx.ConnConfig) (*pgx.Conn, e
 			settings["application_name"] = name
 		}
 	}
-	if err == nil && (!o.IsForReader || areRefused) { // for a Reader, this only finds the setting that the server refuses
+	needsSettings := !o.IsForReader && !o.RepeatsSettings
+	if err == nil && (needsSettings || areRefused) { // for a Reader, this only finds the setting that the server refuses
 		err = o.applySettings(ctx, conn, settings)
 	}
 	if err != nil {

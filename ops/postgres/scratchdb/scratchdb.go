@@ -48,10 +48,15 @@ const isPooledSQL = "a.application_name = 'Supavisor' AND a.state = 'idle'"
 
 // FindOrphaned returns the databases that match condition, which is SQL for the row d of pg_database, and whose lock nobody holds.
 func FindOrphaned(ctx context.Context, conn *pgx.Conn, condition string) ([]OrphanedDatabase, error) {
-	rows, _ := conn.Query(ctx, `SELECT datname::text, coalesce(shobj_description(d.oid, 'pg_database'), ''),
-		(SELECT count(*)::int FROM pg_stat_activity a WHERE a.datid = d.oid AND (`+isPooledSQL+`) IS NOT TRUE)
-		FROM pg_database d WHERE (`+condition+") AND "+IsUnlockedSQL("datname::text")+" ORDER BY 1") // CollectRows has the error
+	rows, _ := conn.Query(ctx, BuildOrphanedSQL(condition)) // CollectRows has the error
 	return pgx.CollectRows(rows, pgx.RowToStructByPos[OrphanedDatabase])
+}
+
+// BuildOrphanedSQL returns the query of FindOrphaned, for a batch. Its columns are the fields of OrphanedDatabase.
+func BuildOrphanedSQL(condition string) string {
+	return `SELECT datname::text, coalesce(shobj_description(d.oid, 'pg_database'), ''),
+		(SELECT count(*)::int FROM pg_stat_activity a WHERE a.datid = d.oid AND (` + isPooledSQL + `) IS NOT TRUE)
+		FROM pg_database d WHERE (` + condition + ") AND " + IsUnlockedSQL("datname::text") + " ORDER BY 1"
 }
 
 type Locale struct {

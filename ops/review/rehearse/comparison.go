@@ -161,7 +161,7 @@ func (r *rehearsalRun) examine(ctx context.Context, scratch *scratchDatabase, re
 	defer cancel()
 
 	if r.helperConn == nil {
-		r.helperConn, err = r.openSession(ctx, scratch)
+		r.helperConn, err = r.openHelperSession(ctx, scratch)
 		if err == nil {
 			err = connect.ExecScript(ctx, r.helperConn, r.settingsSQL())
 		}

@@ -23,7 +23,7 @@ type fileRunner struct {
 	*lockTracer
 	trace             *Trace
 	missingExtensions []string // of the real database that could not be created here
-	settingsSQL       string   // for the beginning of each file; repeats the connection's settings, because a proxy may have dropped them
+	settings          []string // statements that repeat the connection's settings, which a proxy may have dropped
 	maxTempBytes      int64
 	isOnRealServer    bool
 
@@ -44,7 +44,7 @@ func (r *rehearsalRun) newFileRunner(ctx context.Context, trace *Trace) (*fileRu
 		lockTracer:        tracer,
 		trace:             trace,
 		missingExtensions: r.missing.extensions,
-		settingsSQL:       r.settingsSQL(),
+		settings:          r.listSettingStatements(),
 		maxTempBytes:      r.chooseMaxTempBytes(),
 		isOnRealServer:    r.scratchServer.isRealServer,
 
@@ -53,9 +53,19 @@ func (r *rehearsalRun) newFileRunner(ctx context.Context, trace *Trace) (*fileRu
 	}, err
 }
 
-// discardSQL removes what a file left in the session. Unlike DISCARD ALL, it can share a message with other statements.
-const discardSQL = `CLOSE ALL; SET SESSION AUTHORIZATION DEFAULT; RESET ROLE; RESET ALL; DEALLOCATE ALL; UNLISTEN *;
-	SELECT pg_catalog.pg_advisory_unlock_all(); DISCARD PLANS; DISCARD TEMP; DISCARD SEQUENCES; `
+// prepareSession gives the session the state in which a step begins, and lets the observer read the copy.
+func (f *fileRunner) prepareSession(ctx context.Context, step int, standInSQL string) error {
+	if standInSQL == "" && f.observer.observes(step) {
+		return f.observer.sendAndRead(ctx, f.conn, step, func(batch *pgx.Batch) { queueReset(batch, f.settings) })
+	}
+
+	f.hasChangedStandIns = f.hasChangedStandIns || standInSQL != ""
+	if err := f.exec(ctx, buildResetSQL(f.settings)+standInSQL); err != nil || !f.observer.observes(step) {
+		return err
+	}
+	f.observer.addObstacle(step, actsOutsideReason)
+	return f.observer.sendAndRead(ctx, f.conn, step, func(*pgx.Batch) {})
+}
 
 // runSteps runs the steps in order until one fails, and writes the failure into the trace. It returns only errors that
 // are not the files' fault.
@@ -66,12 +76,9 @@ func (f *fileRunner) runSteps(ctx context.Context, steps []lint.ParsedStep) erro
 				return err
 			}
 		}
-		standInSQL := f.buildStandInSQL(s)
-		f.hasChangedStandIns = f.hasChangedStandIns || standInSQL != ""
-		if err := f.exec(ctx, discardSQL+f.settingsSQL+standInSQL); err != nil {
+		if err := f.prepareSession(ctx, i, f.buildStandInSQL(s)); err != nil {
 			return err
 		}
-		f.observer.readBeforeStep(ctx, f.conn, i, standInSQL != "")
 		refusalReason := cmp.Or(externalAccessReason(s), f.missingExtensionReason(s))
 		f.trace.Steps = append(f.trace.Steps, Step{RefusalReason: refusalReason})
 		if refusalReason != "" {
@@ -105,14 +112,6 @@ func (f *fileRunner) runSteps(ctx context.Context, steps []lint.ParsedStep) erro
 		f.trace.Failure = new(newFailure(i, statementIndex, s, err))
 		return f.findAbsentData(ctx, s, f.trace.Failure)
 	}
-
-	if f.observer == nil {
-		return nil
-	}
-	if err := f.exec(ctx, discardSQL+f.settingsSQL); err != nil {
-		return err
-	}
-	f.observer.readBeforeStep(ctx, f.conn, len(steps), false)
 	return nil
 }
 

@@ -35,7 +35,7 @@ func TestLintPredictsExactlyTheFilesThatServerRefuses(t *testing.T) {
 						predicted = f.Message
 					}
 				}
-				if _, err := conn.PgConn().Exec(t.Context(), discardSQL).ReadAll(); err != nil {
+				if _, err := conn.PgConn().Exec(t.Context(), buildResetSQL(nil)).ReadAll(); err != nil {
 					t.Fatal(err)
 				}
 				err := runAsPlanned(t, conn, plan[0].Script, sql)

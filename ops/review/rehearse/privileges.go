@@ -76,17 +76,22 @@ func joinFiles(steps []lint.ParsedStep) string {
 	return strings.ToValidUTF8(strings.Join(ops.Map(steps, func(s lint.ParsedStep) string { return string(s.Step.File().SQL) }), "\n"), "")
 }
 
-// copyOwnersAndPrivileges gives the objects of the scratch database the owners, privileges and default privileges of the
-// real one, as far as this role may.
-func (r *rehearsalRun) copyOwnersAndPrivileges(ctx context.Context) error {
-	failureCount, err := tryCommands(ctx, r.conn, r.real.rightsCommands)
-	r.hasRealRights = err == nil && failureCount == 0
-	return err
+// queueOwnersAndPrivileges gives the objects of the scratch database the owners, privileges and default privileges of
+// the real one, as far as this role may.
+func (r *rehearsalRun) queueOwnersAndPrivileges(batch *pgx.Batch) {
+	queueCommands(batch, r.real.rightsCommands, func(failureCount int) { r.hasRealRights = failureCount == 0 })
 }
 
 // tryCommands runs the commands in one round trip, and continues after those that fail.
 func tryCommands(ctx context.Context, conn *pgx.Conn, commands []string) (failureCount int, err error) {
 	var batch pgx.Batch
+	queueCommands(&batch, commands, func(count int) { failureCount = count })
+	err = conn.SendBatch(ctx, &batch).Close()
+	return failureCount, err
+}
+
+// queueCommands is tryCommands for a batch.
+func queueCommands(batch *pgx.Batch, commands []string, record func(failureCount int)) {
 	batch.Queue("SELECT pg_catalog.set_config('dbbot.commands', $1::text[]::text, false)", append([]string{}, commands...))
 	batch.Queue(`DO $$ DECLARE command text; failed int := 0; BEGIN
 		FOREACH command IN ARRAY pg_catalog.current_setting('dbbot.commands')::text[] LOOP
@@ -94,8 +99,12 @@ func tryCommands(ctx context.Context, conn *pgx.Conn, commands []string) (failur
 		END LOOP;
 		PERFORM pg_catalog.set_config('dbbot.failed', failed::text, false);
 	END $$`)
-	batch.Queue("SELECT pg_catalog.current_setting('dbbot.failed')::int").QueryRow(func(row pgx.Row) error { return row.Scan(&failureCount) })
-
-	err = conn.SendBatch(ctx, &batch).Close()
-	return failureCount, err
+	batch.Queue("SELECT pg_catalog.current_setting('dbbot.failed')::int").QueryRow(func(row pgx.Row) error {
+		var failureCount int
+		if err := row.Scan(&failureCount); err != nil {
+			return err
+		}
+		record(failureCount)
+		return nil
+	})
 }

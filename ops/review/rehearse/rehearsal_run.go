@@ -139,14 +139,17 @@ func (r *rehearsalRun) useScratchDatabaseOn(
 		return r.recordRefusal(err)
 	}
 	choice.LogFallback(r.rehearser.log, "rehearsal", r.options.Alias)
-	r.rehearser.tryDropUnusedOrphans(ctx, r.options, r.scratchServer.adminConn)
 	scratch := &scratchDatabase{
 		adminConn: r.scratchServer.adminConn, connectOptions: r.scratchServer.connectOptions, name: scratchPrefix + r.id,
 	}
 	r.scratch = scratch
 	defer r.removeScratchDatabase(ctx, scratch)
 
-	if err := r.createAndFillScratchDatabase(ctx, scratch); err != nil {
+	err = r.lockNameAndDropOrphans(ctx, scratch)
+	if err == nil {
+		err = r.createAndFillScratchDatabase(ctx, scratch)
+	}
+	if err != nil {
 		return r.recordRefusal(ensureMessage(err, "The scratch database could not be created.", "See dbbot's log."))
 	}
 	return work(ctx, scratch)
@@ -211,12 +214,12 @@ func (r *rehearsalRun) createAndFillScratchDatabase(ctx context.Context, scratch
 		dumping.Go(func() { _, _ = dump() }) // the second call returns the result
 	}
 
-	err := scratch.lockAndCreate(ctx, r.options, r.real.locale, r.scratchServer.templateDatabase)
+	err := scratch.create(ctx, r.options, r.real.locale, r.scratchServer.templateDatabase)
 	isCopyRefused := connect.SQLState(err) == pgerrcode.ObjectInUse || connect.SQLState(err) == pgerrcode.InsufficientPrivilege
 	if r.scratchServer.templateDatabase != "" && isCopyRefused {
 		r.scratchServer.templateDatabase = ""
 		r.scratchServer.noRowsReason = templateInUse
-		err = scratch.lockAndCreate(ctx, r.options, r.real.locale, "")
+		err = scratch.create(ctx, r.options, r.real.locale, "")
 	}
 	if err != nil {
 		return err
@@ -268,7 +271,7 @@ func (r *rehearsalRun) runAndCompare(ctx context.Context, scratch *scratchDataba
 	err = runner.runSteps(ctx, r.steps)
 	stopWorkload()
 	if err == nil && r.trace.allStepsPassed() {
-		if err = r.recordSchemaChanges(ctx, before); err == nil {
+		if err = r.recordSchemaChanges(ctx, before, runner.observer); err == nil {
 			finishComparison()
 		}
 	}
@@ -307,23 +310,21 @@ func (r *rehearsalRun) completeCopy(ctx context.Context) (snapshot.Schema, error
 	before := r.queueSchema(&batch)
 	queueStrings(&batch, &names, namesSQL)
 	queueStrings(&batch, &roles, "SELECT rolname::text FROM pg_roles")
+	if !r.isBranch {
+		r.queueOwnersAndPrivileges(&batch)
+	}
 	err := r.conn.SendBatch(ctx, &batch).Close()
 	if err != nil {
-		return nil, fmt.Errorf("the schema: %w", err)
+		return nil, fmt.Errorf("the schema, its owners and privileges: %w", err)
 	}
 	r.hasSameSchema = before.Fingerprint(r.missing.extensions) == r.real.schema.Fingerprint(r.missing.extensions)
 
-	if !r.isBranch {
-		err = r.copyOwnersAndPrivileges(ctx)
-	}
-	if err == nil {
-		err = r.findMissingNames(ctx, before, names, roles)
-	}
+	err = r.findMissingNames(ctx, before, names, roles)
 	if err == nil && len(r.missing.emptyTables) > 0 {
 		r.tablesWithTriggers, err = readStrings(ctx, r.conn, tablesWithTriggersSQL)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("owners, privileges and missing objects: %w", err)
+		return nil, fmt.Errorf("missing objects: %w", err)
 	}
 
 	r.missing.unusedExtensions = r.listUnusedExtensions()
@@ -352,8 +353,13 @@ func (r *rehearsalRun) judgeResult(t *Trace, usedRelations []string) {
 	}
 }
 
-func (r *rehearsalRun) recordSchemaChanges(ctx context.Context, before snapshot.Schema) error {
-	after, err := r.readSchema(ctx)
+// recordSchemaChanges also gives the observer, which may be nil, its last reading.
+func (r *rehearsalRun) recordSchemaChanges(ctx context.Context, before snapshot.Schema, observer *fileObserver) error {
+	var after snapshot.Schema
+	err := observer.sendAndRead(ctx, r.conn, len(r.steps), func(batch *pgx.Batch) {
+		queueReset(batch, r.listSettingStatements())
+		after = r.queueSchema(batch)
+	})
 	if err == nil {
 		r.trace.Changes = compareSchemas(before, after)
 		r.trace.ChangedColumns = snapshot.CompareColumns(before, after)

@@ -10,7 +10,6 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/reverse"
 	"github.com/dbbot/dbbot/ops/review/lint"
 )
@@ -56,19 +55,32 @@ func (f *fileObserver) addObstacle(step int, reason string) {
 	f.obstacle = f.obstacle.WithObstacle(step, reason)
 }
 
-// readBeforeStep reads the copy in a clean session. The index after the last step reads the final state.
-func (f *fileObserver) readBeforeStep(ctx context.Context, conn *pgx.Conn, step int, usesStandIn bool) {
-	if f == nil || step < f.first {
-		return
-	}
-	if usesStandIn {
-		f.addObstacle(step, actsOutsideReason)
+// observes reports whether the observer reads the copy before a step. The index after the last step means the end.
+func (f *fileObserver) observes(step int) bool { return f != nil && step >= f.first }
+
+// sendAndRead sends the caller's statements, which leave a clean session. In the same round trip, it reads the copy as
+// it is before a step. It returns only the error of those statements, and may call queue twice.
+func (f *fileObserver) sendAndRead(ctx context.Context, conn *pgx.Conn, step int, queue func(*pgx.Batch)) error {
+	if f.observes(step) {
+		var batch pgx.Batch
+		queue(&batch)
+		reading := reverse.QueueRead(&batch, f.history)
+		if conn.SendBatch(ctx, &batch).Close() == nil {
+			f.addReading(step, reading)
+			return nil
+		}
+
+		// The failure has also rolled back the caller's statements.
+		f.addObstacle(min(step, len(f.files)-1), "dbbot could not read the objects of the rehearsal's copy.")
+		f.addReading(step, nil)
 	}
 
-	reading, err := reverse.Read(ctx, conn, f.history)
-	if err != nil {
-		f.addObstacle(min(step, len(f.files)-1), "dbbot could not read the objects of the rehearsal's copy.")
-	}
+	var batch pgx.Batch
+	queue(&batch)
+	return conn.SendBatch(ctx, &batch).Close()
+}
+
+func (f *fileObserver) addReading(step int, reading reverse.Reading) {
 	if f.current != nil {
 		reading.ShareObjectsOf(f.current.Before)
 		f.current.After = reading
@@ -132,10 +144,8 @@ func (r *rehearsalRun) prepareReverses(ctx context.Context, o *fileObserver) {
 }
 
 func (r *rehearsalRun) prepareReverse(ctx context.Context, file reverse.File) (*reverse.Reverse, error) {
-	if err := connect.ExecScript(ctx, r.conn, discardSQL+r.settingsSQL()); err != nil {
-		return nil, err
-	}
-	prepared, err := reverse.Prepare(ctx, r.conn, r.real.history, file)
+	reset := listResetStatements(r.listSettingStatements())
+	prepared, err := reverse.Prepare(ctx, r.conn, reset, r.real.history, file)
 	if err != nil {
 		return nil, err
 	}

@@ -125,10 +125,8 @@ func (m *missingObjects) describe() (descriptions []string) {
 // restoreSchema restores the schema into the scratch database in few round trips. It adds objects that cannot be created
 // there to r.missing, and continues.
 func (r *rehearsalRun) restoreSchema(ctx context.Context, scratch *scratchDatabase, waitForDump func() ([]byte, error)) (err error) {
-	conn, restore := r.conn, r.restoreWithSmallTables // readUseCounters needs a single session
-	if r.smallTables == nil {
-		r.helperConn, err = r.openSession(ctx, scratch)
-		conn, restore = r.helperConn, r.restoreEntries
+	if r.smallTables == nil { // otherwise readUseCounters needs a single session
+		r.helperConn, err = r.openHelperSession(ctx, scratch)
 	}
 	if err != nil {
 		return err
@@ -143,10 +141,6 @@ func (r *rehearsalRun) restoreSchema(ctx context.Context, scratch *scratchDataba
 	if err != nil || !dump.IsKnownFormat {
 		return &ops.Error{Message: "dbbot cannot read the format of this pg_dump.", Hint: "Upgrade dbbot.", Cause: err}
 	}
-	settingsSQL := dump.LoadSettingsSQL() + "; " + r.limitTempFilesSQL()
-	if err := conn.PgConn().Exec(ctx, settingsSQL).Close(); err != nil {
-		return err
-	}
 
 	entries := ops.Filter(dump.Entries, func(e *archive.Entry) bool {
 		existsAlready := e.Kind == "SCHEMA" &&
@@ -157,17 +151,27 @@ func (r *rehearsalRun) restoreSchema(ctx context.Context, scratch *scratchDataba
 	r.hasNoViewsToFill = !slices.ContainsFunc(entries, isMaterializedView)
 
 	r.replaceExtensionEntries(entries)
-	if err := restore(ctx, conn, entries); err != nil {
-		return err
+
+	settings := &archive.Entry{Kind: settingsKind, CreateSQL: r.settingsSQL() + "; " + dump.LoadSettingsSQL()}
+	reset := &archive.Entry{Kind: settingsKind, CreateSQL: "RESET ALL; " + r.settingsSQL()}
+	entries = slices.Insert(entries, 0, settings)
+	if r.smallTables != nil {
+		return r.restoreWithSmallTables(ctx, r.conn, entries, reset)
 	}
-	return connect.ExecScript(ctx, conn, "RESET ALL", r.settingsSQL())
+	return r.restoreEntries(ctx, r.helperConn, append(entries, reset))
 }
+
+// settingsKind marks dbbot's own entries with settings, which share their round trip with the others and must succeed.
+const settingsKind = "DBBOT SETTINGS"
 
 // restoreEntries adds the entries that PostgreSQL refuses to r.missing. Only reverses need the comments.
 func (r *rehearsalRun) restoreEntries(ctx context.Context, conn *pgx.Conn, entries []*archive.Entry) error {
 	buildSQL := func(e *archive.Entry) string { return e.AccessMethodSQL() + e.CreateSQL }
 
 	return archive.Load(ctx, conn, entries, buildSQL, func(e *archive.Entry, failure error) error {
+		if e.Kind == settingsKind {
+			return failure
+		}
 		if refusal, isRefused := errors.AsType[*pgconn.PgError](failure); isRefused && e.Kind != "COMMENT" {
 			r.missing.addEntry(e, refusal)
 		}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
@@ -44,12 +45,29 @@ func databaseComment(o Options, now time.Time) string {
 		ops.PrintableName(o.Alias), now.UTC().Format("2006-01-02 15:04 UTC"))
 }
 
-// lockAndCreate creates the database as a copy of template, or, without template, as an empty one with the encoding and locale
-// of the real one.
-func (s *scratchDatabase) lockAndCreate(ctx context.Context, o Options, realLocale scratchdb.Locale, template string) error {
-	if _, err := s.adminConn.Exec(ctx, scratchdb.OwnerLockSQL("pg_advisory_lock", s.name)); err != nil {
+// lockNameAndDropOrphans takes the lock that shows that the rehearsal lives. It only logs errors about orphans.
+func (r *rehearsalRun) lockNameAndDropOrphans(ctx context.Context, scratch *scratchDatabase) error {
+	var isLocked bool
+	var orphans []OrphanedDatabase
+	var batch pgx.Batch
+	batch.Queue(scratchdb.OwnerLockSQL("pg_advisory_lock", scratch.name)).Exec(func(pgconn.CommandTag) error {
+		isLocked = true
+		return nil
+	})
+	queueOrphanedDatabases(&batch, &orphans)
+
+	err := scratch.adminConn.SendBatch(ctx, &batch).Close()
+	if !isLocked {
 		return err
 	}
+	_, dropErr := dropUnusedOrphans(ctx, scratch.adminConn, orphans)
+	r.rehearser.logRemainingOrphans(r.options, errors.Join(err, dropErr))
+	return nil
+}
+
+// create creates the database as a copy of template, or, without template, as an empty one with the encoding and locale
+// of the real one. The caller has locked its name.
+func (s *scratchDatabase) create(ctx context.Context, o Options, realLocale scratchdb.Locale, template string) error {
 	err := s.createDatabase(ctx, realLocale, template)
 	if err != nil {
 		return err
@@ -218,21 +236,33 @@ func (o OrphanedDatabase) String() string {
 
 // findOrphanedDatabases finds orphaned scratch databases by name and comment.
 func findOrphanedDatabases(ctx context.Context, c *pgx.Conn) (orphaned []OrphanedDatabase, err error) {
-	databases, err := scratchdb.FindOrphaned(ctx, c, "starts_with(datname::text, '"+scratchPrefix+"')")
-	for _, database := range databases {
-		if database.Comment == "" || strings.HasPrefix(database.Comment, "dbbot rehearsal") {
-			database.Name, database.Comment = ops.PrintableName(database.Name), ops.RedactedExcerpt(database.Comment)
-			orphaned = append(orphaned, OrphanedDatabase(database))
-		}
-	}
+	var batch pgx.Batch
+	queueOrphanedDatabases(&batch, &orphaned)
+	err = c.SendBatch(ctx, &batch).Close()
 	return orphaned, err
+}
+
+func queueOrphanedDatabases(batch *pgx.Batch, orphaned *[]OrphanedDatabase) {
+	sql := scratchdb.BuildOrphanedSQL("starts_with(datname::text, '" + scratchPrefix + "')")
+	batch.Queue(sql).Query(func(rows pgx.Rows) error {
+		databases, err := pgx.CollectRows(rows, pgx.RowToStructByPos[OrphanedDatabase])
+		for _, database := range databases {
+			if database.Comment == "" || strings.HasPrefix(database.Comment, "dbbot rehearsal") {
+				database.Name = ops.PrintableName(database.Name)
+				database.Comment = ops.RedactedExcerpt(database.Comment)
+				*orphaned = append(*orphaned, database)
+			}
+		}
+		return err
+	})
 }
 
 // dropUnusedOrphans drops the orphaned databases that no session uses, and returns the others. It leaves those of other
 // roles to the configuration that has created them.
-func dropUnusedOrphans(ctx context.Context, c *pgx.Conn) (used []OrphanedDatabase, _ error) {
-	databases, err := findOrphanedDatabases(ctx, c)
-	for _, database := range databases {
+func dropUnusedOrphans(
+	ctx context.Context, c *pgx.Conn, orphans []OrphanedDatabase,
+) (used []OrphanedDatabase, err error) {
+	for _, database := range orphans {
 		if database.Sessions > 0 {
 			used = append(used, database)
 			continue
@@ -270,8 +300,9 @@ func RemoveOrphanedDatabases(ctx context.Context, o Options) error {
 	defer connect.Close(conn)
 
 	for {
-		used, err := dropUnusedOrphans(ctx, conn)
-		if err != nil || len(used) == 0 {
+		orphans, findErr := findOrphanedDatabases(ctx, conn)
+		used, dropErr := dropUnusedOrphans(ctx, conn, orphans)
+		if err := errors.Join(findErr, dropErr); err != nil || len(used) == 0 {
 			return ensureMessage(err, "The scratch databases of rehearsals could not be removed.", "See dbbot's log.")
 		}
 		if !ops.Sleep(ctx, time.Second) {
@@ -280,9 +311,9 @@ func RemoveOrphanedDatabases(ctx context.Context, o Options) error {
 	}
 }
 
-// tryDropUnusedOrphans only logs its error.
-func (r *Rehearser) tryDropUnusedOrphans(ctx context.Context, o Options, c *pgx.Conn) {
-	if _, err := dropUnusedOrphans(ctx, c); err != nil {
+// logRemainingOrphans does nothing without an error.
+func (r *Rehearser) logRemainingOrphans(o Options, err error) {
+	if err != nil {
 		r.log.Warn("rehearsal: a scratch database of an earlier one stays", "database", o.Alias, "cause", ops.Redact(err.Error()))
 	}
 }
@@ -309,7 +340,8 @@ func (r *Rehearser) FindAndDropOrphanedDatabases(ctx context.Context, o Options)
 		defer connect.Close(c)
 		ctx, cancel := context.WithTimeout(r.lifetime, removeTimeout)
 		defer cancel()
-		r.tryDropUnusedOrphans(ctx, o, c)
+		_, err := dropUnusedOrphans(ctx, c, databases)
+		r.logRemainingOrphans(o, err)
 	})
 	return databases, nil
 }

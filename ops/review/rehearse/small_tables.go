@@ -49,7 +49,8 @@ func (r *rehearsalRun) trySmallTables(ctx context.Context, cacheKey string) {
 
 	err := r.findOrRunOnSmallTables(ctx, cacheKey)
 	if err != nil {
-		r.rehearser.log.Warn("rehearsal on small tables", "database", r.options.Alias, "cause", DescribeWithoutValues(err))
+		r.rehearser.log.Warn("rehearsal on small tables",
+			"database", r.options.Alias, "cause", DescribeWithoutValues(err))
 		t.NoRowsReason = ops.ErrorMessage(err, "The tables could not be copied. See dbbot's log.")
 	}
 
@@ -181,7 +182,7 @@ func (r *rehearsalRun) runFilesOnSmallTables(ctx context.Context) error {
 	if r.trace.allStepsPassed() {
 		r.trace.Effects = finishRowComparison(countersBefore, counters)
 	}
-	return r.recordSchemaChanges(ctx, before)
+	return r.recordSchemaChanges(ctx, before, nil)
 }
 
 // adoptResultOnRows ignores a result that may come from something that the copy lacked.

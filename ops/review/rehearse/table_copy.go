@@ -146,8 +146,11 @@ const bypassRowSecuritySQL = `DO $$ DECLARE t regclass; BEGIN
 		EXECUTE format('ALTER TABLE %s NO FORCE ROW LEVEL SECURITY', t);
 	END LOOP; END $$`
 
-// restoreWithSmallTables copies the rows before it creates indexes, triggers and policies, as pg_restore does.
-func (r *rehearsalRun) restoreWithSmallTables(ctx context.Context, conn *pgx.Conn, entries []*archive.Entry) error {
+// restoreWithSmallTables copies the rows before it creates indexes, triggers and policies, as pg_restore does. reset
+// is the last entry.
+func (r *rehearsalRun) restoreWithSmallTables(
+	ctx context.Context, conn *pgx.Conn, entries []*archive.Entry, reset *archive.Entry,
+) error {
 	beforeRows := ops.Filter(entries, func(e *archive.Entry) bool { return !e.IsAfterSchema })
 	if err := r.restoreEntries(ctx, conn, beforeRows); err != nil {
 		return err
@@ -172,7 +175,7 @@ func (r *rehearsalRun) restoreWithSmallTables(ctx context.Context, conn *pgx.Con
 	if slices.Contains(r.real.exemptRoles, r.real.role) {
 		entries = append(entries, &archive.Entry{CreateSQL: bypassRowSecuritySQL})
 	}
-	return r.restoreEntries(ctx, conn, entries)
+	return r.restoreEntries(ctx, conn, append(entries, reset))
 }
 
 // copySettingsSQL makes both sides of a COPY agree on the form of values. Unlike a SELECT, SET takes no snapshot.
