@@ -56,7 +56,7 @@ func (o Options) dial(ctx context.Context, config *pgx.ConnConfig) (*pgx.Conn, e
 		}
 	}
 	needsSettings := !o.IsForReader && !o.RepeatsSettings
-	if err == nil && (needsSettings || areRefused) { // for a Reader, this only finds the setting that the server refuses
+	if err == nil && (needsSettings || areRefused) { // after a refusal, this also finds the setting at fault
 		err = o.applySettings(ctx, conn, settings)
 	}
 	if err != nil {

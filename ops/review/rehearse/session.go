@@ -20,8 +20,12 @@ func (r *rehearsalRun) sessionSettings() map[string]string {
 		searchPath = r.real.searchPath // It may contain "$user", which SET ROLE changes.
 	}
 	settings := map[string]string{
-		"search_path": searchPath, "TimeZone": r.real.timeZone, "standard_conforming_strings": "on", "synchronous_commit": "off",
-		"lock_timeout": milliseconds(lockTimeout), "statement_timeout": milliseconds(r.timeout),
+		"search_path":                         searchPath,
+		"TimeZone":                            r.real.timeZone,
+		"standard_conforming_strings":         "on",
+		"synchronous_commit":                  "off",
+		"lock_timeout":                        milliseconds(lockTimeout),
+		"statement_timeout":                   milliseconds(r.timeout),
 		"idle_in_transaction_session_timeout": milliseconds(idleTimeout),
 		"client_connection_check_interval":    "1000",
 	}
@@ -85,8 +89,11 @@ func openScratchSession(ctx context.Context, options connect.Options) (*pgx.Conn
 	// The database has just been created, so only a pooler can say that it does not exist.
 	if connect.RefusalCode(err) == pgerrcode.InvalidCatalogName {
 		return nil, &ops.Error{
-			Message: "The connection to the rehearsal server goes through a pooler that does not accept scratch databases.",
-			Hint:    "Set " + options.URLSetting + " to PostgreSQL's own address, or add * = host=… to PgBouncer's [databases].", Cause: err,
+			Message: "The connection to the rehearsal server goes through a pooler " +
+				"that does not accept scratch databases.",
+			Hint: "Set " + options.URLSetting + " to PostgreSQL's own address, " +
+				"or add * = host=… to PgBouncer's [databases].",
+			Cause: err,
 		}
 	}
 	return c, err
