@@ -31,8 +31,9 @@ func (b *browserPage) followUndoStep(log *programtest.LockedBuffer) {
 	b.typeCommand("/db query SELECT count(*) AS priced FROM products WHERE price >= 4 orders")
 	b.waitUntil(`/priced\s+600/.test(document.querySelector("#log").innerText)`)
 
+	b.typeCommand("/db migrate status orders")
+	b.expectText(b.waitForMessage("with request #9"), "Revert its commit")
 	runPrintedCommand(b.T, log, "revert the prices")
-	b.waitForMessage(`Revert "Take 20% off teapots"`)
 	if evaluate[bool](b, `!!`+findMessageJS("Live code lacks a migration")) {
 		b.Error("the undo has raised an alarm, although it has changed only rows")
 	}
