@@ -10,6 +10,7 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/lockwait"
 	"github.com/dbbot/dbbot/ops/review/lint/locking"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/sql/script"
@@ -166,7 +167,7 @@ func checkBlockingSessions(s *judgedStatement) {
 		for _, holder := range s.schema.Tables[l.Relation].Holders {
 			isYoung := holder.TransactionAge < minHeldAge
 			isDbbot := strings.HasPrefix(holder.Application, "dbbot")
-			conflicts := slices.ContainsFunc(holder.Modes, func(mode string) bool { return slices.Contains(locking.ConflictingModes[l.Mode], mode) })
+			conflicts := lockwait.MustWait(l.Mode, holder.Modes)
 			if isYoung && isDbbot || !conflicts || !s.markReportedIfNew("held", l.Relation) {
 				continue
 			}
@@ -174,7 +175,7 @@ func checkBlockingSessions(s *judgedStatement) {
 			f = f.withMessage("%s has locked %s for %s.", holder, schema.DisplayName(l.Relation), ops.Duration(holder.TransactionAge))
 			if isYoung {
 				f.Holder = nil
-				f.Why = "It may end before the run begins. Otherwise the run waits for it, and gives up after a minute."
+				f.Why = "It may end before the run begins. Otherwise the run waits for it, for up to ten minutes."
 			}
 			if holder.TransactionAge < minNoticedAge {
 				f.Level = Note

@@ -48,15 +48,3 @@ func (l Lock) BlockedAccess() string {
 	}
 	return ""
 }
-
-// ConflictingModes has, for each lock mode, the modes for which it must wait (table 13.2 in PostgreSQL's manual).
-var ConflictingModes = map[string][]string{
-	AccessShare:          {AccessExclusive},
-	RowShare:             {Exclusive, AccessExclusive},
-	RowExclusive:         {Share, ShareRowExclusive, Exclusive, AccessExclusive},
-	ShareUpdateExclusive: {ShareUpdateExclusive, Share, ShareRowExclusive, Exclusive, AccessExclusive},
-	Share:                {RowExclusive, ShareUpdateExclusive, ShareRowExclusive, Exclusive, AccessExclusive},
-	ShareRowExclusive:    {RowExclusive, ShareUpdateExclusive, Share, ShareRowExclusive, Exclusive, AccessExclusive},
-	Exclusive:            {RowShare, RowExclusive, ShareUpdateExclusive, Share, ShareRowExclusive, Exclusive, AccessExclusive},
-	AccessExclusive:      Modes,
-}

@@ -9,6 +9,15 @@ import (
 // unnamedSchema stands for the schema of a name that has none, which only the server can resolve.
 const unnamedSchema = "\x00"
 
+// splitWrittenName returns an empty schema for a name that has none.
+func splitWrittenName(key string) (schemaName, name string) {
+	schemaName, name = schema.SplitKey(key)
+	if schemaName == unnamedSchema {
+		return "", name
+	}
+	return schemaName, name
+}
+
 // FindUpgrades returns, by the index of a statement, the quoted names of the tables whose lock it strengthens from
 // blocking writes to blocking reads.
 func FindUpgrades(s script.Script) map[int][]string {
@@ -24,11 +33,7 @@ func FindUpgrades(s script.Script) map[int][]string {
 		}
 
 		for _, lock := range Predict(statement, facts) {
-			schemaName, name := schema.SplitKey(lock.Relation)
-			if schemaName == unnamedSchema {
-				schemaName = ""
-			}
-
+			schemaName, name := splitWrittenName(lock.Relation)
 			held := Lock{Mode: modes[name]}
 			blocksOnlyWrites := held.BlockedAccess() != "" && held.Mode != AccessExclusive
 			if blocksOnlyWrites && lock.Mode == AccessExclusive {
