@@ -23,21 +23,9 @@ func (b *Bot) RecheckRequestBeforeRun(ctx context.Context, q approval.Request) e
 	if err != nil {
 		return err
 	}
-	approved, err := b.findApprovedRequest(ctx, q)
-	switch {
-	case err != nil:
-	case q.Requester.IsDbbot():
-		err = b.checkDbbotRequestIsBackup(q)
-	default:
-		err = b.recheckRequesterAndApprovals(ctx, approved, call.Risk)
-	}
+	approved, err := b.recheckPeopleAndHours(ctx, q)
 	if err != nil {
 		return err
-	}
-	if !q.Requester.IsDbbot() { // scheduled backups run at any hour
-		if reason := b.explainClosedHours(q.Command, q.Risk, q.Target); reason != "" {
-			return newOutdatedError("%s", reason)
-		}
 	}
 	severe, err := compareWithNewPlan(ctx, q, call)
 	if err != nil {
@@ -45,6 +33,31 @@ func (b *Bot) RecheckRequestBeforeRun(ctx context.Context, q approval.Request) e
 		return err
 	}
 	return b.checkSevereApprovals(approved, severe)
+}
+
+// RecheckApprovers is RecheckRequestBeforeRun without the plan, for a run that has begun and has waited since.
+func (b *Bot) RecheckApprovers(ctx context.Context, q approval.Request) error {
+	_, err := b.recheckPeopleAndHours(ctx, q)
+	return err
+}
+
+// recheckPeopleAndHours returns the request that has the votes, which is the series for one of its statements.
+func (b *Bot) recheckPeopleAndHours(ctx context.Context, q approval.Request) (approval.Request, error) {
+	approved, err := b.findApprovedRequest(ctx, q)
+	if err != nil {
+		return q, err
+	}
+	if q.Requester.IsDbbot() { // scheduled backups run at any hour
+		return approved, b.checkDbbotRequestIsBackup(q)
+	}
+
+	if err := b.recheckRequesterAndApprovals(ctx, approved, q.Risk); err != nil {
+		return q, err
+	}
+	if reason := b.explainClosedHours(q.Command, q.Risk, q.Target); reason != "" {
+		return q, newOutdatedError("%s", reason)
+	}
+	return approved, nil
 }
 
 // checkSevereApprovals checks the number of approvals again if the new plan is severe. It may have become severe since the approval, for

@@ -15,6 +15,9 @@ import (
 // this lock, never before it.
 const DatabaseLockKey int64 = 0x6462_6d69_6772
 
+// RestoreLockKey is the key of a shared advisory lock, by which a restore shows that it wants DatabaseLockKey.
+const RestoreLockKey int64 = 0x6462_7265_7374
+
 // WorkerLockClass is the first half of the key of the advisory lock that each process of dbbot holds in the state database as long as it
 // runs. The second half is the process's number. If the lock is free, the process is dead, and other processes take over its work.
 const WorkerLockClass = 0x6462_0001

@@ -96,12 +96,14 @@ func (f fakeSession) Rehearse(_ context.Context, _ []lint.ParsedStep, origin rev
 
 func (fakeSession) Close() {}
 
-func (f *FakeMigrator) RunSteps(
-	_ context.Context, _ string, _ approval.Request, on approval.DatabaseIdentity, steps []apply.PreparedStep,
-	progress ops.Progress,
-) (apply.Report, error) {
-	f.RanSteps, f.Identity = steps, on
-	progress("0004: ALTER TABLE, statement 1 of 1", 0, 1)
+func (*FakeMigrator) AwaitTables(context.Context, migrator.Run) (apply.Report, error) {
+	return apply.Report{}, nil
+}
+
+func (f *FakeMigrator) RunSteps(_ context.Context, run migrator.Run) (apply.Report, error) {
+	f.RanSteps = run.Steps
+	f.Identity = run.Identity
+	run.Progress("0004: ALTER TABLE, statement 1 of 1", 0, 1)
 	return f.Report, f.RunErr
 }
 

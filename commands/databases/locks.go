@@ -179,12 +179,36 @@ func exclusiveLockFacts(l postgres.Locks) command.FindingFacts {
 // MigrationBlockerView is what the card of a running migration shows while the migration waits for another session. It is the zero View if
 // nothing blocks the migration.
 func MigrationBlockerView(target ops.Target, blocker *apply.Blocker) answer.View {
-	if blocker == nil || blocker.PID == nil {
+	if blocker == nil {
 		return answer.View{}
 	}
-	session := postgres.Session{
-		PID: int(*blocker.PID), State: blocker.State,
-		SessionStart: blocker.SessionStart, TransactionStart: blocker.ConnectedAt, QueryStart: blocker.QueryStart,
+
+	view := answer.View{Title: "Blocked by", Lead: describeMigrationBlocker(*blocker)}
+	if blocker.PID == nil || blocker.IsAutovacuum {
+		return view
 	}
-	return answer.View{Title: "Blocked by", Lead: answer.PlainText(blocker.String()), Buttons: EndSessionButtons(command.UnrestrictedAsker, target, session)}
+	view.Buttons = EndSessionButtons(command.UnrestrictedAsker, target, postgres.Session{
+		PID:              int(*blocker.PID),
+		State:            blocker.State,
+		SessionStart:     blocker.SessionStart,
+		TransactionStart: blocker.ConnectedAt,
+		QueryStart:       blocker.QueryStart,
+	})
+	return view
+}
+
+func describeMigrationBlocker(blocker apply.Blocker) answer.Text {
+	text := answer.PlainText(blocker.FormatName())
+	switch {
+	case blocker.ConnectedAt != nil:
+		text = answer.Textf("%v, in a transaction since %v", text, answer.MomentSpan(*blocker.ConnectedAt))
+	case !blocker.SeenSince.IsZero():
+		text = answer.Textf("%v, since %v or earlier", text, answer.MomentSpan(blocker.SeenSince))
+	}
+
+	if blocker.SeenSince.IsZero() { // the run waits in the lock queue
+		return text
+	}
+	return answer.Textf("%v. dbbot waits for up to %s. This wait does not affect the application.",
+		text, ops.Duration(apply.MaxTableWait))
 }

@@ -137,7 +137,7 @@ func (m migrationPreview) lockHolderWarning() string {
 		return ""
 	}
 
-	warning := strings.TrimSuffix(h.Finding.Message, ".") + ". The run will wait for it and may fail."
+	warning := strings.TrimSuffix(h.Finding.Message, ".") + ". The run will wait for it, for up to ten minutes."
 	if pid := h.Finding.Holder.PID; pid != 0 {
 		warning += fmt.Sprintf(" To end it: /db terminate %d %s.", pid, command.QuoteArg(m.Target.Database))
 	}

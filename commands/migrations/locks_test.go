@@ -53,7 +53,7 @@ func TestCardGivesNoEstimateForWaitOnYoungTransaction(t *testing.T) {
 
 	card := requests.CardView(planRequest(t, s, "migrate up 1 orders"), requests.CardFacts{}).FormatText()
 
-	if want := "Otherwise the run waits for it, and gives up after a minute.\n"; !strings.Contains(card, want) {
+	if want := "Otherwise the run waits for it, for up to ten minutes.\n"; !strings.Contains(card, want) {
 		t.Errorf("got\n%s\nwant a line that ends with %q", card, want)
 	}
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
-	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -41,7 +40,7 @@ func migrationOutcomeView(set migrate.MigrationSet, plan MigrationPlan, report a
 		})
 	}
 	if report.Failure != nil {
-		addMigrationFailure(&view, plan.Alias, *report.Failure)
+		addMigrationFailure(&view, *report.Failure, listBlockerButtons(plan.Alias, report))
 	}
 	view.Notes = ops.Map(report.Notes, answer.PlainText)
 	return view
@@ -67,7 +66,7 @@ func shortOutcomeView(
 			addReadableSQL(short, f.Text)
 		}
 		short.AddCode("This query finds the conflicting rows", f.OffendingRowsSQL)
-		short.Buttons = databases.MigrationBlockerView(ops.Target{Database: plan.Alias}, f.Blocker).Buttons
+		short.Buttons = listBlockerButtons(plan.Alias, report)
 	}
 
 	short.Notes = answer.NonEmptyTexts(ops.Map(report.Notes, answer.PlainText)...)
@@ -121,8 +120,8 @@ func describeReachedVersion(plan MigrationPlan, report apply.Report, name func(v
 // session holds the lock.
 const lockNotAvailableCode = "55P03"
 
-func addMigrationFailure(v *answer.View, database string, f apply.Failure) {
-	fromPostgres := f.Code != lockNotAvailableCode
+func addMigrationFailure(v *answer.View, f apply.Failure, buttons []answer.Button) {
+	fromPostgres := f.Code != lockNotAvailableCode && !f.IsEndedWait
 
 	messagePrefix := ""
 	if fromPostgres {
@@ -154,7 +153,7 @@ func addMigrationFailure(v *answer.View, database string, f apply.Failure) {
 		Severity: ops.Critical,
 		Summary:  answer.PlainText(describeFailurePosition(f)),
 		Lines:    answer.NonEmptyLines(lines...),
-		Buttons:  databases.MigrationBlockerView(ops.Target{Database: database}, f.Blocker).Buttons,
+		Buttons:  buttons,
 	}
 
 	for _, index := range f.InvalidIndexes {

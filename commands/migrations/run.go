@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/migrator"
 	"github.com/dbbot/dbbot/ops/release/harmstore"
 )
 
@@ -148,6 +149,16 @@ func (m migrationChange) createRecoveryPointAndMigrate(
 	if err != nil {
 		return answer.View{}, err
 	}
+	run := migrator.Run{
+		Database: plan.Alias,
+		Request:  request,
+		Identity: approval.DatabaseIdentity{System: plan.SystemID, Database: plan.Database},
+		Steps:    steps,
+		Progress: progress,
+	}
+	if view, err := plan.recovery().AwaitTablesFirst(ctx, m.tools.Migrator, &run); err != nil {
+		return view, err
+	}
 	recoveryPoint, err := m.tools.createRecoveryPoint(ctx, request, plan.Alias, plan.recovery(), "Nothing was migrated", progress)
 	if err != nil && ctx.Err() != nil { // a backup that failed by itself reports its own error
 		return answer.View{
@@ -158,12 +169,11 @@ func (m migrationChange) createRecoveryPointAndMigrate(
 	if err != nil {
 		return answer.View{}, err
 	}
-	identity := approval.DatabaseIdentity{System: plan.SystemID, Database: plan.Database}
 	m.tools.recordDataUndos(ctx, request, stored, steps)
 	recording := m.tools.beginUndoRecording(request, steps)
-	report, err := m.tools.Migrator.RunSteps(ctx, plan.Alias, request, identity, steps, ops.Progress(progress))
+	report, err := m.tools.Migrator.RunSteps(ctx, run)
 	if err != nil && len(report.FinishedSteps) == 0 && report.Failure == nil { // no step has begun
-		return answer.View{Notes: recoveryPoint.backupNotes()}, err
+		return BuildBlockedView(plan.Alias, report).WithNotes(recoveryPoint.backupNotes()...), err
 	}
 
 	if failure := report.Failure; failure != nil && len(report.FinishedSteps) < len(steps) {
@@ -176,6 +186,7 @@ func (m migrationChange) createRecoveryPointAndMigrate(
 	view.Result.FinishedSteps = len(report.FinishedSteps)
 	view.Lead = append(view.Lead, describeCommit(files.Set.Commit)...)
 	view.Short = shortOutcomeView(chooseOutcomeTitle(request, steps, err != nil), files.Set, plan, report, err)
+	AddWaits(&view, report)
 	AddServerWarnings(&view, report.Warnings)
 	AddDeadlocks(&view, report.Deadlocks)
 	if !plan.Steps[0].Down {

@@ -50,12 +50,12 @@ type RecoveryPointReader interface {
 // They wrap ops.ErrUnavailable or ops.ErrOutcomeUnclear where these apply.
 type Migrator interface {
 	release.StatementReader
+	TableWaiter
 	NewSession(database string) migrator.Session
 	// ReadHistory is for callers that read nothing else of the database.
 	ReadHistory(ctx context.Context, database string) (apply.Server, migrate.History, error)
 	// RunSteps refuses to run on another server than the approved one.
-	RunSteps(ctx context.Context, database string, r approval.Request, identity approval.DatabaseIdentity,
-		steps []apply.PreparedStep, progress ops.Progress) (apply.Report, error)
+	RunSteps(ctx context.Context, run migrator.Run) (apply.Report, error)
 	// InspectOrphanedRun ends what a dead process left running, and finds out how many of its steps ran.
 	InspectOrphanedRun(ctx context.Context, database string, r approval.Request, stepCount int) (apply.OrphanedRun, error)
 	// EditHistory calls edit while it holds the locks of the migration tools. It refuses another server than the approved one.

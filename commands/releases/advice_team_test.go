@@ -94,7 +94,7 @@ func newTeam(t *testing.T, tool migrate.Tool) *team {
 	rehearsal := &rehearse.Options{Alias: "orders", URL: ops.Secret(m.url)}
 	servers := map[string]migrator.Database{"orders": {URL: ops.Secret(m.url), Tool: m.tool, Rehearsal: rehearsal}}
 	m.rehearser = &switchedRehearser{Rehearser: FakeRehearser{IsDisabled: true}}
-	m.faults = &teamFaults{Migrator: migrator.New(servers, rehearser, func(approval.Request, *apply.Blocker) {})}
+	m.faults = &teamFaults{Migrator: migrator.New(servers, rehearser, nil)}
 
 	databases := map[string]command.Database{"orders": {
 		Migrations:   migrate.Folder{Tool: m.tool, Dir: "prisma/migrations", Repository: m.repository},

@@ -61,7 +61,7 @@ func newPrismaProject(t *testing.T) *prismaProject {
 	rehearsal := &rehearse.Options{Alias: "orders", URL: url, Tool: migrate.Prisma}
 	database := migrator.Database{URL: url, Tool: migrate.Prisma, Rehearsal: rehearsal}
 	service := migrator.New(map[string]migrator.Database{"orders": database}, rehearser,
-		func(approval.Request, *apply.Blocker) {})
+		nil)
 	databases := map[string]command.Database{
 		"orders": {Migrations: migrate.Folder{Tool: migrate.Prisma, Dir: "prisma/migrations", Repository: p.repository}},
 	}
@@ -109,7 +109,13 @@ func (p *prismaProject) migrateUp() {
 	p.runCount++
 	request := approval.Request{ID: approval.RequestID(p.runCount), RequestedAt: time.Now()}
 	identity := approval.DatabaseIdentity{System: server.System, Database: server.Database}
-	_, err = tools.Migrator.RunSteps(ctx, "orders", request, identity, apply.ParseSteps(steps), func(string, int64, int64) {})
+	_, err = tools.Migrator.RunSteps(ctx, migrator.Run{
+		Database: "orders",
+		Request:  request,
+		Identity: identity,
+		Steps:    apply.ParseSteps(steps),
+		Progress: func(string, int64, int64) {},
+	})
 	testkit.FailOnError(p.t, err)
 }
 

@@ -58,7 +58,7 @@ func (s storedViews) shortForm() answer.View {
 
 // blockerParts shows the sessions that block an open request. Without a summary, the first button gives the reason.
 func blockerParts(summary answer.Text, buttons []answer.Button) []answer.Part {
-	if len(buttons) == 0 {
+	if len(summary) == 0 && len(buttons) == 0 {
 		return nil
 	}
 	if summary == nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/migrator"
 	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/tablerows"
 )
@@ -42,14 +43,27 @@ func ListCommandsWithUndoTables() []string {
 func (t Tools) createRecoveryPointAndRun(
 	ctx context.Context, request approval.Request, plan rowChangePlan, progress ops.Progress,
 ) (answer.View, error) {
-	run := func() (answer.View, error) {
-		return t.runStatementOrRestoreRows(ctx, request, plan, progress)
+	step, _ := plan.asMigrationStep()
+	run := migrator.Run{
+		Database: plan.Alias,
+		Request:  request,
+		Identity: approval.DatabaseIdentity{System: plan.SystemID, Database: plan.Database},
+		Steps:    []apply.PreparedStep{step},
+		Progress: progress,
 	}
-	return t.RecoveryPoints.RunAfterRecoveryPoint(ctx, request, plan.Alias, plan.Recovery, progress, run)
+	if view, err := plan.Recovery.AwaitTablesFirst(ctx, t.Statements, &run); err != nil {
+		return view, err
+	}
+
+	change := func() (answer.View, error) { return t.runStatementOrRestoreRows(ctx, plan, run) }
+	return t.RecoveryPoints.RunAfterRecoveryPoint(ctx, request, plan.Alias, plan.Recovery, progress, change)
 }
 
-func (t Tools) runStatementOrRestoreRows(ctx context.Context, request approval.Request, plan rowChangePlan, progress ops.Progress) (answer.View, error) {
-	progress = serializeProgress(progress)
+func (t Tools) runStatementOrRestoreRows(
+	ctx context.Context, plan rowChangePlan, run migrator.Run,
+) (answer.View, error) {
+	request := run.Request
+	progress := serializeProgress(run.Progress)
 	step, statement := plan.asMigrationStep()
 	undoTable, maxRows := tablerows.UndoTable{Request: int64(request.ID), RequestedAt: request.RequestedAt}, maxApprovedRows(plan.RowCount)
 	undoTable = undoTable.WithProgress(command.WithRemainingTime(progress))
@@ -83,16 +97,16 @@ func (t Tools) runStatementOrRestoreRows(ctx context.Context, request approval.R
 	}
 	step.Script.Statements = step.Script.Statements[:1] // RunInstead replaces one statement, and runs all
 
-	identity := approval.DatabaseIdentity{System: plan.SystemID, Database: plan.Database}
-	trimmedProgress := func(phase string, done, total int64) {
+	run.Steps = []apply.PreparedStep{step}
+	run.Progress = func(phase string, done, total int64) {
 		progress(strings.TrimPrefix(phase, migrations.StatementStepName+": "), done, total)
 	}
-	report, err := t.Statements.RunSteps(ctx, plan.Alias, request, identity, []apply.PreparedStep{step}, trimmedProgress)
+	report, err := t.Statements.RunSteps(ctx, run)
 	if err != nil {
 		if opsErr, isOpsError := errors.AsType[*ops.Error](err); isOpsError { // its message begins with the name of the step
 			err = &ops.Error{Message: answer.Capitalize(opsErr.Message), Hint: opsErr.Hint, Suggestions: opsErr.Suggestions, Cause: err}
 		}
-		return answer.View{}, err
+		return migrations.BuildBlockedView(plan.Alias, report), err
 	}
 	if plan.UndoSQL == "" && statement.Node.GetIndexStmt() != nil {
 		// If this fails, the view only lacks the button that drops the index.
@@ -108,6 +122,7 @@ func (t Tools) runStatementOrRestoreRows(ctx context.Context, request approval.R
 	}
 	otherBackups.AddToResult(ctx, &view)
 	addSections(&view, plan.stillChangedSection(result.StillChanged))
+	migrations.AddWaits(&view, report)
 	migrations.AddServerWarnings(&view, report.Warnings)
 	migrations.AddDeadlocks(&view, report.Deadlocks)
 	if len(report.Warnings) > 0 && statement.Kind() != script.KindRows { // it may have had no effect

@@ -63,9 +63,7 @@ type StatementRunner interface {
 		ctx context.Context, database string, copied tablerows.CopyConnection,
 	) (live, earlier toolhistory.State, err error)
 	NewSession(database string) migrator.Session
-	RunSteps(
-		ctx context.Context, database string, request approval.Request, identity approval.DatabaseIdentity, steps []apply.PreparedStep,
-		progress ops.Progress,
-	) (apply.Report, error)
+	migrations.TableWaiter
+	RunSteps(ctx context.Context, run migrator.Run) (apply.Report, error)
 	InspectOrphanedRun(ctx context.Context, database string, request approval.Request, steps int) (apply.OrphanedRun, error)
 }

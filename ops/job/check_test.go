@@ -15,6 +15,30 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit"
 )
 
+func TestCheckDuringRunIsRepeatedOnlyWhileItIsImpossible(t *testing.T) {
+	t.Parallel()
+	refusal := &ops.Error{Message: "Lee is no longer an approver."}
+	for _, test := range []struct {
+		results []error
+		timeout time.Duration
+	}{
+		{[]error{nil}, time.Hour},
+		{[]error{refusal}, time.Hour},
+		{[]error{ErrUnchecked, nil}, time.Hour},
+		{[]error{ErrUnchecked}, -1},
+	} {
+		q := &Queue{timings: timings{uncheckedTimeout: test.timeout}}
+		checks := 0
+		err := q.CheckDuringRun(t.Context(), approval.Request{}, func(context.Context, approval.Request) error {
+			checks++
+			return test.results[checks-1]
+		})
+		if checks != len(test.results) || !errors.Is(err, test.results[checks-1]) {
+			t.Errorf("%v: got %v after %d checks, want the last result", test.results, err, checks)
+		}
+	}
+}
+
 func TestApprovedRequestRunsOnlyAfterSuccessfulRecheck(t *testing.T) {
 	uncheckedErr := &ops.Error{Message: "The database did not answer.", Cause: ErrUnchecked}
 	cases := []struct {

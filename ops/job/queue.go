@@ -160,6 +160,9 @@ func (q *Queue) waitForResults(ctx context.Context, timeout time.Duration) bool 
 	return q.tasks.waitUntilOnlyRepeatable(ctx)
 }
 
+// IsStopping reports whether the program was told to stop.
+func (q *Queue) IsStopping() bool { return q.acceptCtx.Err() != nil }
+
 // WaitForRuns waits until a stop would cancel no run, or until ctx ends.
 func (q *Queue) WaitForRuns(ctx context.Context) { q.tasks.waitUntilNothingRuns(ctx) }
 

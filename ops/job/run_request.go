@@ -110,7 +110,7 @@ func (q *Queue) markRequestRunning(lease context.Context, r approval.Request) (a
 func (q *Queue) checkOrInvalidateRequest(ctx context.Context, r approval.Request) error {
 	startedAt := time.Now()
 	for retry := 0; ; retry++ {
-		err := q.checkOnce(ctx, r)
+		err := q.checkOnce(ctx, r, q.Handler.RecheckRequestBeforeRun) // bot/run.go
 		if err == nil {
 			return nil
 		}
@@ -130,18 +130,6 @@ func (q *Queue) checkOrInvalidateRequest(ctx context.Context, r approval.Request
 			return context.Cause(ctx)
 		}
 	}
-}
-
-// checkOnce calls the handler's check once. An error after the timeout says nothing about the request, so checkOnce
-// marks it with ErrUnchecked.
-func (q *Queue) checkOnce(ctx context.Context, r approval.Request) error {
-	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
-	defer cancel()
-	err := q.catchPanic("check", func() error { return q.Handler.RecheckRequestBeforeRun(ctx, r) }) // bot/run.go
-	if err != nil && ctx.Err() != nil {
-		return errors.Join(ErrUnchecked, err)
-	}
-	return err
 }
 
 // recordFailedCheck stores the reason of the first failed check, or ends the request if its time is over. It returns nil

@@ -22,7 +22,6 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/scratchserver"
 	"github.com/dbbot/dbbot/ops/reverse"
 	"github.com/dbbot/dbbot/ops/review/lint"
-	"github.com/dbbot/dbbot/ops/review/lint/locking"
 	"github.com/dbbot/dbbot/ops/review/rehearse"
 	"github.com/dbbot/dbbot/ops/tablerows"
 )
@@ -30,6 +29,7 @@ import (
 type Database struct {
 	URL        ops.Secret // of the role that owns the schema
 	URLSetting string     // the name of the setting with URL
+	MonitorURL ops.Secret // of the role that sees all sessions
 	RestoreURL ops.Secret // leads to copies of the database on its own server
 	Tool       migrate.Tool
 	Table      string            // the tool's history table, as schema.name; if empty, dbbot finds it as the tool does
@@ -42,16 +42,15 @@ type Database struct {
 }
 
 type Service struct {
-	databases     map[string]Database // by name
-	rehearser     *rehearse.Rehearser
-	reportBlocker func(approval.Request, *apply.Blocker)
-	runsOnlySQL   bool
+	databases   map[string]Database // by name
+	rehearser   *rehearse.Rehearser
+	requests    RunningRequests
+	runsOnlySQL bool
 }
 
-// New returns a service that connects to nothing yet. reportBlocker receives the session for which a running request waits, and
-// nil when the request goes on.
-func New(databases map[string]Database, rehearser *rehearse.Rehearser, reportBlocker func(approval.Request, *apply.Blocker)) Service {
-	return Service{databases: databases, rehearser: rehearser, reportBlocker: reportBlocker}
+// New returns a service that connects to nothing yet. requests may be nil if it runs no request.
+func New(databases map[string]Database, rehearser *rehearse.Rehearser, requests RunningRequests) Service {
+	return Service{databases: databases, rehearser: rehearser, requests: requests}
 }
 
 // ForStatements returns a service for SQL that belongs to no migration tool.
@@ -73,9 +72,6 @@ func (s Service) ConnectionOptions(database string, r approval.Request) apply.Op
 	if s.runsOnlySQL {
 		o.HistoryOfTool = o.HistoryTable()
 		o.Tool, o.Table = migrate.NoTool, ""
-	}
-	if r.ID != 0 {
-		o.ReportBlocker = func(blocker *apply.Blocker) { s.reportBlocker(r, blocker) }
 	}
 	return o
 }
@@ -180,61 +176,6 @@ func (s Service) connectForUndoTables(ctx context.Context, database string) (*pg
 	o := s.ConnectionOptions(database, approval.Request{})
 	options := connect.Options{URL: o.URL, DisplayName: database, URLSetting: o.Setting, Application: "dbbot"}
 	return connect.Open(ctx, options)
-}
-
-// RunSteps runs the steps of an approved plan, under the locks of dbbot and of the migration tool.
-func (s Service) RunSteps(
-	ctx context.Context, database string, r approval.Request, planned approval.DatabaseIdentity,
-	steps []apply.PreparedStep, progress ops.Progress,
-) (apply.Report, error) {
-	c, err := s.connectAndLock(ctx, database, r, planned, progress)
-	if err != nil {
-		return apply.Report{}, err
-	}
-	defer c.Close()
-
-	steps = ops.Map(steps, func(s apply.PreparedStep) apply.PreparedStep {
-		s.LockUpgrades = locking.FindUpgrades(s.Script)
-		return s
-	})
-	return c.Run(ctx, steps, progress)
-}
-
-// connectAndLock connects and takes the locks. It fails if the configuration now leads to another database than the planned one.
-func (s Service) connectAndLock(
-	ctx context.Context, database string, r approval.Request, planned approval.DatabaseIdentity, progress ops.Progress,
-) (*apply.Conn, error) {
-	c, err := apply.Open(ctx, s.ConnectionOptions(database, r))
-	if err != nil {
-		return nil, err
-	}
-	server := c.Server()
-	if server.System != planned.System || server.Database != planned.Database {
-		err = &ops.Error{
-			Message: ops.PrintableName(database) + " is another server or another database than when this was agreed to. Nothing was run.",
-			Hint:    "Ask again.",
-		}
-	} else {
-		err = c.Lock(ctx, func(phase string) { progress(phase, 0, 0) })
-	}
-	if err != nil {
-		c.Close()
-		return nil, err
-	}
-	return c, nil
-}
-
-// EditHistory calls edit under the same locks as a migration.
-func (s Service) EditHistory(
-	ctx context.Context, database string, r approval.Request, planned approval.DatabaseIdentity, progress ops.Progress,
-	edit func(context.Context, apply.HistoryWriter) error,
-) error {
-	c, err := s.connectAndLock(ctx, database, r, planned, progress)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	return edit(ctx, c)
 }
 
 // InspectOrphanedRun ends the sessions of a run whose process has died, and finds out how far the run got.

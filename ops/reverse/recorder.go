@@ -96,7 +96,7 @@ func (r *Recorder) BeginSaving(ctx context.Context, tx *pgx.Conn, resetSQL strin
 		maxAttempts = maxAttemptsWithAddedLocks
 	}
 	if r.failure == nil && len(r.Tables) > 0 && r.attempts > maxAttempts {
-		r.failure = newReason("Other sessions kept dbbot from saving the values of %s.", DescribeTables(r.Tables))
+		r.SkipSaving()
 	}
 
 	r.isSaving = false
@@ -106,6 +106,19 @@ func (r *Recorder) BeginSaving(ctx context.Context, tx *pgx.Conn, resetSQL strin
 	err := r.runUnderSavepoint(ctx, tx, resetSQL, r.begin)
 	r.isSaving = err == nil && r.failure == nil
 	return err
+}
+
+// ListTablesToLock returns the tables whose writers the saving would wait for.
+func (r *Recorder) ListTablesToLock() []string {
+	if r.failure != nil {
+		return nil
+	}
+	return r.listNames()
+}
+
+// SkipSaving lets the file run without an undo, because other sessions hold its tables.
+func (r *Recorder) SkipSaving() {
+	r.failure = newReason("Other sessions kept dbbot from saving the values of %s.", DescribeTables(r.Tables))
 }
 
 // FinishSaving runs before the commit. It returns an error only if the commit must not follow.

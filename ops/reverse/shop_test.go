@@ -45,6 +45,9 @@ type shop struct {
 
 	recorders []*reverse.Recorder
 	upSteps   []migrate.Step
+
+	onPhase     func(phase string)
+	earlierWait apply.Wait
 }
 
 func newShop(t testing.TB, moreSQL string) *shop {
@@ -74,6 +77,7 @@ func newShop(t testing.TB, moreSQL string) *shop {
 
 func (s *shop) startService(databaseURL string) {
 	t := s.t
+	s.onPhase = func(string) {}
 	rehearser := rehearse.New(slog.New(slog.NewTextHandler(t.Output(), nil)))
 	t.Cleanup(rehearser.Close)
 	database := migrator.Database{URL: ops.Secret(databaseURL), Tool: s.folder.Tool}
@@ -84,8 +88,7 @@ func (s *shop) startService(databaseURL string) {
 		CopiesSmallTables: true,
 		Room:              dbserver.LiveSpace{},
 	}
-	ignoreBlocker := func(approval.Request, *apply.Blocker) {}
-	s.service = migrator.New(map[string]migrator.Database{"shop": database}, rehearser, ignoreBlocker)
+	s.service = migrator.New(map[string]migrator.Database{"shop": database}, rehearser, nil)
 }
 
 func (s *shop) nameRoles(sql string) string { return strings.ReplaceAll(sql, "visitor", s.visitor) }
@@ -124,9 +127,14 @@ func (s *shop) rehearse(files ...string) reverse.Set {
 func (s *shop) runSteps(steps []apply.PreparedStep) error {
 	server, _ := s.readStatus()
 	s.requests++
-	request := approval.Request{ID: approval.RequestID(s.requests), RequestedAt: time.Now()}
-	ignoreProgress := func(string, int64, int64) {}
-	_, err := s.service.RunSteps(s.t.Context(), "shop", request, server.Identity(), steps, ignoreProgress)
+	_, err := s.service.RunSteps(s.t.Context(), migrator.Run{
+		Database:    "shop",
+		Request:     approval.Request{ID: approval.RequestID(s.requests), RequestedAt: time.Now()},
+		Identity:    server.Identity(),
+		Steps:       steps,
+		Progress:    func(phase string, _, _ int64) { s.onPhase(phase) },
+		EarlierWait: s.earlierWait,
+	})
 	return err
 }
 

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/reverse"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
@@ -145,6 +146,41 @@ func TestOnlyReadersOfTheWholeTableCanReadItsSavedRows(t *testing.T) {
 	}
 }
 
+func TestSavingWaitsUntilAWriterHasEnded(t *testing.T) {
+	t.Parallel()
+	testkit.SkipIfShort(t)
+	s := newShop(t, "")
+	set := s.rehearse("UPDATE orders SET total = 0 WHERE id = 1")
+
+	writer := clustertest.Connect(t, s.url)
+	_, err := writer.Exec(t.Context(), "BEGIN; UPDATE orders SET total = 9 WHERE id = 2")
+	testkit.FailOnError(t, err)
+	s.onPhase = func(phase string) {
+		if strings.HasSuffix(phase, "waiting for orders") {
+			_, err := writer.Exec(t.Context(), "COMMIT")
+			testkit.FailOnError(t, err)
+		}
+	}
+
+	if reason := s.apply(set); reason != "" {
+		t.Errorf("reason = %q, want an undo", reason)
+	}
+}
+
+func TestFileThatOnlyAddsRowsRunsBesideALongWriter(t *testing.T) {
+	t.Parallel()
+	testkit.SkipIfShort(t)
+	s := newShop(t, "CREATE TABLE colours (name text PRIMARY KEY)")
+	set := s.rehearse("INSERT INTO colours VALUES ('red')")
+
+	_, err := clustertest.Connect(t, s.url).Exec(t.Context(), "BEGIN; INSERT INTO colours VALUES ('blue')")
+	testkit.FailOnError(t, err)
+
+	if reason := s.apply(set); !strings.Contains(reason, "Other sessions kept dbbot from saving") {
+		t.Errorf("reason = %q, want the other session", reason)
+	}
+}
+
 func TestFileRunsWithoutSavingIfAWriterHoldsItsTable(t *testing.T) {
 	t.Parallel()
 	testkit.SkipIfShort(t)
@@ -155,6 +191,7 @@ func TestFileRunsWithoutSavingIfAWriterHoldsItsTable(t *testing.T) {
 	_, err := writer.Exec(t.Context(), "BEGIN; UPDATE orders SET total = 9 WHERE id = 2")
 	testkit.FailOnError(t, err)
 
+	s.earlierWait.Duration = apply.MaxTableWait
 	if reason := s.apply(set); !strings.Contains(reason, "Other sessions kept dbbot from saving") {
 		t.Errorf("reason = %q, want the other session", reason)
 	}

@@ -21,7 +21,7 @@ const (
 
 // listCleanupTasks returns the tasks that remove what killed processes have left. Each instance runs them at its start.
 func (a *App) listCleanupTasks() (tasks []clock.Task) {
-	migrator := services.NewMigrations(a.config, a.rehearser, a.Backups, a.State.ShowOnCard)
+	migrator := services.NewMigrations(a.config, a.rehearser, a.Backups, a.State)
 	tasks = append(tasks, newServerCleanupTask())
 
 	for _, d := range a.config.Databases {

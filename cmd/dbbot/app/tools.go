@@ -30,7 +30,7 @@ func (a *App) NewTools(cfg config.Config) commands.Tools {
 
 // newServices leaves a service nil if it is not configured, or if a terminal does not have it.
 func (a *App) newServices(cfg config.Config) commands.Services {
-	migrator := services.NewMigrations(cfg, a.rehearser, a.Backups, a.State.ShowOnCard)
+	migrator := services.NewMigrations(cfg, a.rehearser, a.Backups, a.State)
 	queryService := query.NewService(cfg.QueryDatabases())
 
 	s := commands.Services{

@@ -167,7 +167,8 @@ func (a *App) describeLocalMigrations(ctx context.Context) (state string, cannot
 
 	cfg := a.trial.withMigrations(a.config, folder)
 	tools := migrations.Tools{
-		Databases: newDatabases(cfg), Migrator: services.NewMigrations(cfg, a.rehearser, a.Backups, a.State.ShowOnCard),
+		Databases: newDatabases(cfg),
+		Migrator:  services.NewMigrations(cfg, a.rehearser, a.Backups, a.State),
 	}
 	d := cfg.Databases[0]
 	state, cannotRun = tools.DescribeState(ctx, d.Target())

@@ -25,7 +25,7 @@ import (
 //	bot to ana directly: …             bot to ana in the thread: … | in a form: … | at home: …
 //	slackbot to ana: …                 gus hears nothing
 //	a session of orders, called bob    bob is gone | bob is there; {bob} in any text is its pid
-//	somebody waits for bob             bob lets go             the newest card is deleted
+//	somebody waits for bob             bob lets go             the newest card is deleted          bob reads orders
 //	minutes pass until something is wrong | minutes pass until it is good again | minutes pass until all is well | an hour passes
 //
 // and, in those about migrations (migrate_*.txt), backups (backup_*.txt) and indexes, which have a database, a folder and a

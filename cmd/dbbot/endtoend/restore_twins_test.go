@@ -12,7 +12,6 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/endtoend/worldtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/services"
-	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
@@ -138,7 +137,7 @@ func (ts *twinStory) restoreRows(copyURL string) (shown string, isRestored bool)
 		Migrations: &config.Migrations{Tool: folder.Tool, Dir: folder.Dir},
 	}
 	cfg := config.Config{Databases: []config.Database{d}}
-	migrator := services.NewMigrations(cfg, nil, nil, func(approval.Request, answer.View) {})
+	migrator := services.NewMigrations(cfg, nil, nil, nil)
 
 	runner := &statementRunner{requests: map[approval.RequestID]approval.Request{}}
 	runner.commands = wiredtest.Tools{

@@ -56,7 +56,7 @@ func newRowRunner(t *testing.T) *statementRunner {
 	runner.shop = clustertest.Connect(t, runner.url)
 
 	d := config.Database{Name: "shop", Environment: "staging", URL: ops.Secret(runner.url)}
-	migrator := services.NewMigrations(config.Config{Databases: []config.Database{d}}, nil, nil, func(approval.Request, answer.View) {})
+	migrator := services.NewMigrations(config.Config{Databases: []config.Database{d}}, nil, nil, nil)
 	tools := wiredtest.Tools{
 		Policy:  policy.Policy{Entries: []policy.Entry{{Environments: []string{"*"}, Run: policy.StatementKinds{"rows", "upkeep"}}}},
 		Targets: []ops.Target{d.Target()}, Databases: map[string]command.Database{d.Name: {Provider: fakeProvider{}}},

@@ -70,7 +70,7 @@ func (s *statementRunner) commandsFor(url string) parse.CommandSet {
 	d := config.Database{Name: "orders", Environment: "staging", URL: ops.Secret(url)}
 	kinds := policy.StatementKinds{"rows", "upkeep", "rights", "schema"}
 	migrator := services.NewMigrations(
-		config.Config{Databases: []config.Database{d}}, nil, nil, func(approval.Request, answer.View) {},
+		config.Config{Databases: []config.Database{d}}, nil, nil, nil,
 	)
 	tools := wiredtest.Tools{
 		Policy:  policy.Policy{Entries: []policy.Entry{{Environments: []string{"*"}, Run: kinds}}},

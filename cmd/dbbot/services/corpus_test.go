@@ -10,10 +10,8 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
-	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/postgres/scratchserver"
@@ -92,7 +90,7 @@ func newRehearsingFixture(t *testing.T, server hosted.Server) *wiredtest.Migrati
 	migrations := NewMigrations(config.Config{Databases: []config.Database{{
 		Name: "orders", URL: ops.Secret(server.OwnerURL()), MigrateURL: ops.Secret(server.OwnerURL()),
 		Migrations: &config.Migrations{Tool: migrate.GolangMigrate, Table: "public.schema_migrations", Rehearse: config.RehearseRows},
-	}}}, rehearser, nil, func(approval.Request, answer.View) {})
+	}}}, rehearser, nil, nil)
 
 	fixture := wiredtest.NewMigrationFixture(t, migrate.GolangMigrate, nil)
 	fixture.Tools.Migrator, fixture.Tools.Rehearsals = migrations, migrations

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -29,26 +30,36 @@ func TestReaderCanWriteWhileMigrationNeedsStrongerLock(t *testing.T) {
 	testkit.FailOnError(t, err)
 
 	databases := map[string]migrator.Database{"shop": {URL: ops.Secret(url), Tool: folder.Tool}}
-	service := migrator.New(databases, nil, func(approval.Request, *apply.Blocker) {})
+	service := migrator.New(databases, nil, nil)
 	server, history, err := service.ReadHistory(t.Context(), "shop")
 	testkit.FailOnError(t, err)
 	steps, err := files.CompareWith(history).PlanUp(0, "")
 	testkit.FailOnError(t, err)
 
 	reader, ended := clustertest.Connect(t, url), make(chan error, 1)
-	_, err = reader.Exec(t.Context(), "BEGIN; TABLE a")
-	testkit.FailOnError(t, err)
-	go func() {
-		_, err := reader.Exec(t.Context(), `DO $$ BEGIN
-			WHILE NOT EXISTS (SELECT FROM pg_locks WHERE relation = 'a'::regclass AND pid <> pg_backend_pid())
-			LOOP PERFORM pg_sleep(0.05); END LOOP; END $$; INSERT INTO a VALUES (1); COMMIT`)
-		ended <- err
-	}()
+	readThenWrite := sync.OnceFunc(func() {
+		_, err := reader.Exec(t.Context(), "BEGIN; TABLE a")
+		testkit.FailOnError(t, err)
+		go func() {
+			_, err := reader.Exec(t.Context(), `DO $$ BEGIN
+				WHILE NOT EXISTS (SELECT FROM pg_locks WHERE relation = 'a'::regclass AND pid <> pg_backend_pid())
+				LOOP PERFORM pg_sleep(0.05); END LOOP; END $$; INSERT INTO a VALUES (1); COMMIT`)
+			ended <- err
+		}()
+	})
+	ctx := ops.WithCrashPoints(t.Context(), func(at string) {
+		if at == "begun" { // after the look for holders
+			readThenWrite()
+		}
+	})
 
-	request := approval.Request{ID: 1, RequestedAt: time.Unix(1_700_000_000, 0)}
-	ignoreProgress := func(string, int64, int64) {}
-	report, err := service.RunSteps(
-		t.Context(), "shop", request, server.Identity(), apply.ParseSteps(steps), ignoreProgress)
+	report, err := service.RunSteps(ctx, migrator.Run{
+		Database: "shop",
+		Request:  approval.Request{ID: 1, RequestedAt: time.Unix(1_700_000_000, 0)},
+		Identity: server.Identity(),
+		Steps:    apply.ParseSteps(steps),
+		Progress: func(string, int64, int64) {},
+	})
 	testkit.FailOnError(t, err)
 	testkit.FailOnError(t, <-ended)
 	if report.Deadlocks != 0 || !strings.Contains(strings.Join(report.Notes, " "), "Locked first: a.") {

@@ -7,10 +7,8 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
-	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/review/rehearse"
@@ -96,7 +94,7 @@ func newShopOfLogin(t *testing.T, url string, tool migrate.Tool) distantShop {
 	service := NewMigrations(config.Config{Databases: []config.Database{{
 		Name: "orders", URL: ops.Secret(url), MigrateURL: ops.Secret(url),
 		Migrations: &config.Migrations{Tool: tool, Rehearse: config.RehearseRows},
-	}}}, rehearser, nil, func(approval.Request, answer.View) {})
+	}}}, rehearser, nil, nil)
 
 	fixture := wiredtest.NewMigrationFixture(t, tool, nil)
 	fixture.Tools.Migrator, fixture.Tools.Rehearsals = service, service

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
-	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/parse"
@@ -72,7 +71,7 @@ func wireRecovery(tb testing.TB, url string) parse.CommandSet {
 	}
 	cfg := config.Config{Databases: []config.Database{database}}
 	backups := NewBackupsWithoutState(cfg)
-	migrator := NewMigrations(cfg, nil, nil, func(approval.Request, answer.View) {})
+	migrator := NewMigrations(cfg, nil, nil, nil)
 
 	return wiredtest.Tools{
 		Targets:      []ops.Target{database.Target()},

@@ -11,15 +11,11 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
-	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
-	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup/restore/dbserver"
 	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrate/history"
 	"github.com/dbbot/dbbot/ops/migrator"
 	"github.com/dbbot/dbbot/ops/platform/neon"
@@ -146,16 +142,17 @@ type copyPasswordReader interface {
 }
 
 // NewMigrations creates the service that runs migrations and other changes. backups have the rows for rehearsals.
-// showOnCard shows on the card of a running request what people can do about it.
+// requests may be nil if the service runs no request.
 func NewMigrations(
 	cfg config.Config, rehearser *rehearse.Rehearser, backups rehearse.BackupSource,
-	showOnCard func(approval.Request, answer.View),
+	requests migrator.RunningRequests,
 ) migrator.Service {
 	databasesByName := map[string]migrator.Database{}
 	for _, d := range cfg.Databases {
 		database := migrator.Database{
 			URL: d.MigrateURL, URLSetting: "migrate_url", RestoreURL: cmp.Or(d.RestoreURL, d.MigrateURL, d.BackupURL, d.URL),
 		}
+		database.MonitorURL = d.URL
 		if d.MigrateURL == "" {
 			database.URL, database.URLSetting = d.URL, "url"
 			database.CreatesRecordOnlyInRuns = cfg.State.URL == "" // the file names no login with which dbbot writes
@@ -184,9 +181,7 @@ func NewMigrations(
 		}
 		databasesByName[d.Name] = database
 	}
-	return migrator.New(databasesByName, rehearser, func(r approval.Request, blocker *apply.Blocker) {
-		showOnCard(r, databases.MigrationBlockerView(r.Target, blocker))
-	})
+	return migrator.New(databasesByName, rehearser, requests)
 }
 
 // chooseRowSource returns nil if all rows cannot be copied to another server than the live one.

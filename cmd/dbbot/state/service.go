@@ -20,7 +20,6 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
-	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/job"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
@@ -83,22 +82,6 @@ func (s *Service) OwnServerDownReason() *ops.Error {
 func (s *Service) WaitForRuns(ctx context.Context) {
 	if o := s.active.Load(); o != nil {
 		o.queue.WaitForRuns(ctx)
-	}
-}
-
-// cardUpdateTimeout is short, because a run waits for the update of its card.
-const cardUpdateTimeout = time.Second
-
-// ShowOnCard shows on the card of a running request what people can do about it. The zero View removes that part of the card.
-func (s *Service) ShowOnCard(r approval.Request, view answer.View) {
-	ctx, cancel := context.WithTimeout(context.Background(), cardUpdateTimeout)
-	defer cancel()
-	state, err := s.CurrentStore()
-	if err == nil {
-		err = state.SetRunningView(ctx, r.ID, r.Fence, bot.EncodeView(view))
-	}
-	if err != nil {
-		s.log.Warn("could not show on the card what the run waits for", "request", int64(r.ID), "error", err)
 	}
 }
 

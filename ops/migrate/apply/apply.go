@@ -1,6 +1,7 @@
 // Package apply runs migrations in a database. It keeps the migration history of golang-migrate, Prisma, Supabase and
 // Drizzle exactly as these tools do, and finds out afterwards what an interrupted run has really done. Read Conn.Run in
-// this file first, then transaction.go and nontransactional.go. retry.go and guard.go give way to the application.
+// this file first, then transaction.go and nontransactional.go. wait.go, retry.go and guard.go give way to the
+// application.
 package apply
 
 import (
@@ -16,6 +17,7 @@ import (
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/history"
+	"github.com/dbbot/dbbot/ops/migrate/lockwait"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/sql/script"
 )
@@ -39,14 +41,17 @@ type Options struct {
 	// ReportBlocker is called with the session that blocks the run whenever that session changes, and with nil when the
 	// run continues. It must return quickly, and may be nil.
 	ReportBlocker func(*Blocker)
-}
 
-// Blocker is a session that holds a lock for which a run waits.
-type Blocker struct {
-	ops.LockHolder // ConnectedAt is the start of its transaction
-	SessionStart   *time.Time
-	QueryStart     *time.Time
-	State          string
+	// These are for a run that waits for its tables. Each may be zero.
+
+	MonitorURL  ops.Secret // of a role that sees the sessions of all roles
+	EarlierWait Wait       // of the same request, on another connection
+	// FindUrgentRequest returns a request to which the run should give way, or zero.
+	FindUrgentRequest func(context.Context) approval.RequestID
+	// IsStopping reports whether dbbot is shutting down.
+	IsStopping func() bool
+	// RecheckRequest checks the people and the plan again. Once the run has begun, only RecheckApprovers is called.
+	RecheckRequest, RecheckApprovers func(context.Context) error
 }
 
 // Server identifies the database to which the URL really leads.
@@ -94,6 +99,7 @@ type Conn struct {
 
 	// The constants of the same names. Tests use shorter times.
 	migrationLockTimeout, lockTimeout, lockRetryTimeout time.Duration
+	maxTableWait, giveWayDelay                          time.Duration
 }
 
 // Close ends the session and releases all its locks.
@@ -121,6 +127,8 @@ type PreparedStep struct {
 	Script script.Script
 	// IndexesToRemove has the names of invalid indexes that earlier attempts left. They are dropped before a statement builds them again.
 	IndexesToRemove []string
+	// Locks has the locks that the statements are known to need. The run waits for them outside the queue. See wait.go.
+	Locks []lockwait.Lock
 	// LockUpgrades has, by the index of a statement, the tables whose lock it strengthens. See lock_upgrade.go.
 	LockUpgrades map[int][]string
 	// RunInstead replaces the one statement of a step that is more than SQL. It runs in the transaction that records the request, and
@@ -141,6 +149,11 @@ type Report struct {
 	Notes         []string // sentences for people
 	Warnings      []string // of the server about the finished steps, without row values
 	Deadlocks     int      // in the database during the run, between any sessions
+
+	Wait    Wait     // includes Options.EarlierWait
+	Blocker *Blocker // the session because of which the run has ended; nil if there is none
+	// Blocked is the time in which other clients have waited for the run. It is nil if dbbot could not watch that.
+	Blocked *time.Duration
 }
 
 // FinishedStep is a step whose changes are committed.
@@ -165,13 +178,21 @@ type run struct {
 	deadlockTimeout time.Duration // the server's setting
 	guard           *guard        // nil if none runs
 	isUnguarded     bool          // a guard could not start
+
+	foundFreeAt time.Time // of the last look without a holder; zero after a conflict
+	cannotLook  bool
+	blocked     blockedTime
+}
+
+func (c *Conn) newRun(progress ops.Progress) *run {
+	return &run{Conn: c, progress: progress, report: Report{Wait: c.options.EarlierWait}}
 }
 
 // Run applies the steps in order and stops at the first that fails. Call Lock before. Run returns an *ops.Error, which
 // wraps ops.ErrOutcomeUnclear if nobody knows whether the last step was applied, and the context's cause if the run was
 // stopped. The report is complete in every case.
 func (c *Conn) Run(ctx context.Context, steps []PreparedStep, progress ops.Progress) (Report, error) {
-	r := &run{Conn: c, progress: progress}
+	r := c.newRun(progress)
 	defer r.closeWatcher()
 
 	deadlockTimeout, deadlocksAtStart, err := r.readDeadlocks(ctx)
@@ -182,6 +203,9 @@ func (c *Conn) Run(ctx context.Context, steps []PreparedStep, progress ops.Progr
 
 	err = r.runSteps(ctx, steps)
 	r.reportDeadlocks(ctx, deadlocksAtStart)
+	if !r.isUnguarded {
+		r.report.Blocked = new(r.blocked.readTotal())
+	}
 	return r.report, err
 }
 

@@ -1,7 +1,6 @@
 package apply
 
 import (
-	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -61,56 +60,4 @@ func createDatabase(tb testing.TB, server *privateserver.Cluster, name string) s
 	tb.Helper()
 	clustertest.Exec(tb, server.URL("postgres"), "CREATE DATABASE "+name)
 	return server.URL(name)
-}
-
-// The longest wait of another session while a migration needs a table that a long transaction reads. dbbot gives the
-// lock up and retries; golang-migrate and psql wait in the queue until they get it.
-func BenchmarkLongestWaitOfOtherSessions(b *testing.B) {
-	reads := time.Duration(clustertest.BenchmarkSize(5, 1)) * time.Second
-	for name, retriesLocks := range map[string]bool{"retries": true, "queue": false} {
-		b.Run(name, func(b *testing.B) {
-			url := clustertest.NewDatabase(b)
-			clustertest.Exec(b, url, createOrdersSQL)
-			reader, other := clustertest.Connect(b, url), clustertest.Connect(b, url)
-			if _, err := reader.Exec(b.Context(), "BEGIN; SELECT * FROM orders"); err != nil {
-				b.Fatal(err)
-			}
-			over := make(chan error, 1)
-			time.AfterFunc(reads, func() {
-				_, err := reader.Exec(context.Background(), "COMMIT")
-				over <- err
-			})
-			f := writeFolder(b, migrate.GolangMigrate, fileContents{"1_a.up.sql": "ALTER TABLE orders ADD note text;"})
-			done := make(chan error)
-			go func() {
-				if retriesLocks {
-					_, err := runMigrations(b, url, 1, f, planAllUp)
-					done <- err
-					return
-				}
-				done <- openLibrary(b, url, f).Up()
-			}()
-			var worst time.Duration
-			for waiting := true; waiting; {
-				select {
-				case err := <-done:
-					waiting = false
-					if err != nil {
-						b.Fatal(err)
-					}
-				default:
-					begun := time.Now()
-					if _, err := other.Exec(b.Context(), "SELECT count(*) FROM orders"); err != nil {
-						b.Fatal(err)
-					}
-					worst = max(worst, time.Since(begun))
-				}
-			}
-			if err := <-over; err != nil {
-				b.Fatal(err)
-			}
-			b.ReportMetric(worst.Seconds(), "s-worst")
-			b.ReportMetric(0, "ns/op")
-		})
-	}
 }

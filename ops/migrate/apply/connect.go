@@ -44,7 +44,14 @@ const applicationNameFormat = "dbbot migration %d/%x"
 // *ops.Error, which wraps ops.ErrUnavailable if another attempt may succeed. Without a request, the session gets no
 // settings, and all queries must go through Conn.Reader or Conn.RunReadOnly.
 func Open(ctx context.Context, o Options) (*Conn, error) {
-	c := &Conn{options: o, migrationLockTimeout: migrationLockTimeout, lockTimeout: lockTimeout, lockRetryTimeout: lockRetryTimeout}
+	c := &Conn{
+		options:              o,
+		migrationLockTimeout: migrationLockTimeout,
+		lockTimeout:          lockTimeout,
+		lockRetryTimeout:     lockRetryTimeout,
+		maxTableWait:         MaxTableWait,
+		giveWayDelay:         giveWayDelay,
+	}
 	c.sessionOptions = connect.Options{
 		URL: o.URL, DisplayName: o.Alias, URLSetting: cmp.Or(o.Setting, migrateURLSetting), Application: o.applicationName(),
 		Settings: map[string]string{}, DedicatedSession: true, IsForReader: o.Request == 0,
@@ -239,7 +246,7 @@ const synchronousCommitSQL = "SELECT set_config('synchronous_commit', 'on', fals
 
 const (
 	// lockTimeout limits how long a statement waits for a lock at a time, and with it everybody who queues behind the
-	// statement.
+	// statement. An older transaction would probably outlast that time too, so dbbot waits for it outside the queue.
 	lockTimeout = 2 * time.Second
 	// statementTimeout ends statements for which nobody would wait. A file that takes longer sets its own timeout.
 	statementTimeout = 12 * time.Hour

@@ -49,7 +49,8 @@ func TestMigrationGivesWayAndThenBeginsWithRefusedLock(t *testing.T) {
 		adminURL, ownerURL := newLockedTables(t, "")
 		ended := holdUntilAwaited(t, adminURL, "SELECT FROM b FOR UPDATE", "SELECT FROM a")
 
-		report, err := runMigrations(t, ownerURL, 1, writeOneFile(t, migrate.GolangMigrate, sql), planAllUp)
+		_, run := prepareRun(t, ownerURL, sql)
+		report, err := run()
 		testkit.FailOnError(t, cmp.Or(err, <-ended))
 		if !slices.Contains(report.Notes, want) || report.Deadlocks != 0 {
 			t.Errorf("%s: got %q and %d deadlocks, want %q and none", sql, report.Notes, report.Deadlocks, want)
@@ -57,11 +58,13 @@ func TestMigrationGivesWayAndThenBeginsWithRefusedLock(t *testing.T) {
 	}
 }
 
-// prepareRun returns a function that runs a file, so that a test can change the connection before.
+// prepareRun returns a function that runs a file, so that a test can change the connection before. The run does not
+// know the locks of the file, so it meets their holders like transactions that begin after its look.
 func prepareRun(t *testing.T, url, sql string) (*Conn, func() (Report, error)) {
 	t.Helper()
 	c := openConn(t, url, migrate.GolangMigrate, 1)
 	steps := planSteps(t, c, writeOneFile(t, migrate.GolangMigrate, sql), planAllUp)
+	steps[0].Locks = nil
 	testkit.FailOnError(t, c.Lock(t.Context(), ignoreWaitReport))
 	return c, func() (Report, error) { return c.Run(t.Context(), steps, func(string, int64, int64) {}) }
 }
@@ -95,7 +98,7 @@ func TestMigrationThatCannotAvoidDeadlockFailsWithAdvice(t *testing.T) {
 
 	report, err := run()
 	testkit.FailOnError(t, <-ended)
-	if err == nil || !strings.Contains(err.Error(), "in another order") || report.Failure.Blocker != nil {
+	if err == nil || !strings.Contains(err.Error(), "in another order") || report.Blocker != nil {
 		t.Errorf("got %v, want an error about the order that blames no session", err)
 	}
 }
@@ -106,7 +109,8 @@ func TestMigrationWithOneConnectionWaitsBriefly(t *testing.T) {
 	adminURL, ownerURL := newLockedTables(t, "CONNECTION LIMIT 1")
 	ended := holdUntilAwaited(t, adminURL, "TABLE b", "TABLE a")
 
-	report, err := runMigrations(t, ownerURL, 1, writeOneFile(t, migrate.GolangMigrate, alterAThenB), planAllUp)
+	_, run := prepareRun(t, ownerURL, alterAThenB)
+	report, err := run()
 	testkit.FailOnError(t, cmp.Or(err, <-ended))
 	if !strings.Contains(strings.Join(report.Notes, " "), "at most 250 ms for each lock") || report.Deadlocks != 0 {
 		t.Errorf("got %+v, want a note about short waits, and no deadlock", report)
@@ -134,7 +138,8 @@ func TestMigrationIsRetriedAfterDeadlockAndReportsIt(t *testing.T) {
 			AND NOT EXISTS (SELECT FROM a WHERE n = 1)
 		LOOP PERFORM pg_sleep(0.01); END LOOP;
 		ALTER TABLE a ADD x int; END $$`
-	report, err := runMigrations(t, ownerURL, 1, writeOneFile(t, migrate.GolangMigrate, sql), planAllUp)
+	_, run := prepareRun(t, ownerURL, sql)
+	report, err := run()
 	testkit.FailOnError(t, cmp.Or(err, <-ended))
 	if report.Deadlocks != 1 || !strings.Contains(strings.Join(report.Notes, " "), "Locked first: a.") {
 		t.Errorf("got %+v, want one deadlock, and an attempt that began with a", report)
@@ -175,7 +180,7 @@ func TestGuardAddsUpWaitsForTables(t *testing.T) {
 	url, _ := newLockedTables(t, "")
 	c := openConn(t, url, migrate.GolangMigrate, 1)
 	rules := guardRules{migrationPID: c.backendPID, waitLimit: 3 * time.Second, addsUpWaits: true}
-	g := startGuard(t.Context(), c.sessionOptions, rules)
+	g := startGuard(t.Context(), c.sessionOptions, rules, &blockedTime{})
 	defer g.stop()
 
 	firstEnded := holdUntilAwaited(t, url, "TABLE b", "SELECT pg_sleep(2)")
@@ -197,7 +202,7 @@ func TestGuardEndsWithSessionOfMigration(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
 	c := openConn(t, clustertest.NewDatabase(t), migrate.GolangMigrate, 1)
-	g := startGuard(t.Context(), c.sessionOptions, guardRules{migrationPID: c.backendPID})
+	g := startGuard(t.Context(), c.sessionOptions, guardRules{migrationPID: c.backendPID}, &blockedTime{})
 	defer g.stop()
 
 	c.Close()

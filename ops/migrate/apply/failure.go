@@ -38,13 +38,17 @@ type Failure struct {
 	AppliedStatements int      // statements of this file that are committed
 	NothingRemains    bool     // certainly nothing of this file remains
 	InvalidIndexes    []string // that this file left
-	Blocker           *Blocker `json:"-"` // the session because of which the statement got no lock
+	IsEndedWait       bool     `json:"-"` // dbbot has stopped waiting for a table. Message and Hint are its own
 	onlyIndexesRemain bool     // certainly nothing but InvalidIndexes remains
 }
 
 // reportFailure completes the failure, adds it to the report, and returns the error for people.
 func (r *run) reportFailure(ctx context.Context, p PreparedStep, f Failure, err error) error {
 	f.Name, f.Path = p.Step.Migration.Name, p.Step.File().Path
+	if ended, hasEnded := errors.AsType[*endedWaitError](err); hasEnded {
+		return r.reportEndedWait(ctx, p, f, ended)
+	}
+
 	pgErr, _ := errors.AsType[*pgconn.PgError](err)
 	if pgErr != nil {
 		f.Code = pgErr.Code
@@ -68,9 +72,9 @@ func (r *run) reportFailure(ctx context.Context, p PreparedStep, f Failure, err 
 		f.Message = check.Error()
 	}
 	if f.Code == pgerrcode.LockNotAvailable && r.blocker != nil && !f.InRecord {
-		f.Blocker = r.blocker
-		f.Message = describeTransaction(r.blocker.LockHolder) + ", is blocking the table"
-		f.Hint = fmt.Sprintf("Terminate that session, then retry: /db terminate %d %s.", *r.blocker.PID, r.options.Alias)
+		r.report.Blocker = r.blocker
+		f.Message = r.blocker.String() + ", is blocking the table"
+		f.Hint = r.adviseOnBlocker(r.blocker)
 	}
 	if pgErr != nil && f.Text != "" && ctx.Err() == nil {
 		f.OffendingRowsSQL = r.findOffendingRowsSQL(ctx, f.Code, p.Script.Statements[f.Statement])

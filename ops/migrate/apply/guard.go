@@ -32,11 +32,14 @@ type guardRules struct {
 	migrationPID uint32
 	waitLimit    time.Duration // of a wait during which the migration blocks another session
 	addsUpWaits  bool          // the transaction's earlier waits for tables count towards waitLimit
+	// expectsNoWait means that the look has found no holder. A young transaction then waits only for a moment.
+	expectsNoWait bool
 }
 
 // guard is a session that runs guardSQL.
 type guard struct {
 	rules     guardRules
+	blocked   *blockedTime
 	ready     chan struct{}
 	conflicts chan lockConflict // the reason for the first cancellation since forgetConflict
 	ended     context.Context
@@ -44,8 +47,8 @@ type guard struct {
 }
 
 // startGuard returns nil if the guard cannot run, for example because the role has no free connection.
-func startGuard(ctx context.Context, options connect.Options, rules guardRules) *guard {
-	g := &guard{rules: rules, ready: make(chan struct{}), conflicts: make(chan lockConflict, 1)}
+func startGuard(ctx context.Context, options connect.Options, rules guardRules, blocked *blockedTime) *guard {
+	g := &guard{rules: rules, blocked: blocked, ready: make(chan struct{}), conflicts: make(chan lockConflict, 1)}
 	options.OnNotice = g.receiveNotice
 	options.DedicatedSession = false // The first session has proved that already.
 	options.CancelTimeout = guardAnswerTimeout
@@ -84,6 +87,10 @@ func (rules guardRules) settingsSQL() string {
 		"dbbot.wait_limit":    milliseconds(rules.waitLimit) + " ms",
 		"dbbot.adds_up_waits": strconv.FormatBool(rules.addsUpWaits),
 
+		"dbbot.expects_no_wait": strconv.FormatBool(rules.expectsNoWait),
+		"dbbot.short_work":      milliseconds(lockTimeout) + " ms",
+		"dbbot.blocked_for_sql": blockedForSQL,
+
 		roleSetting:                        "none", // only the login may see and cancel its other session
 		searchPathSetting:                  safeSearchPath,
 		"statement_timeout":                milliseconds(statementTimeout),
@@ -100,6 +107,10 @@ func (g *guard) receiveNotice(_ *pgconn.PgConn, notice *pgconn.Notice) {
 	case notice.SeverityUnlocalized != "INFO":
 	case notice.Message == "ready":
 		close(g.ready)
+	case notice.Message == "blocking":
+		if seconds, err := strconv.ParseFloat(notice.Detail, 64); err == nil {
+			g.blocked.add(convertSeconds(seconds))
+		}
 	case json.Unmarshal([]byte(notice.Detail), &conflict) == nil:
 		select {
 		case g.conflicts <- conflict:
@@ -131,8 +142,13 @@ func (g *guard) stop() {
 }
 
 // ensureGuard guards the next transaction. If no guard can run, it shortens all further waits of the run instead.
-func (r *run) ensureGuard(ctx context.Context, addsUpWaits bool) error {
-	rules := guardRules{migrationPID: r.backendPID, waitLimit: r.deadlockTimeout / 2, addsUpWaits: addsUpWaits}
+func (r *run) ensureGuard(ctx context.Context, addsUpWaits, expectsNoWait bool) error {
+	rules := guardRules{
+		migrationPID:  r.backendPID,
+		waitLimit:     r.deadlockTimeout / 2,
+		addsUpWaits:   addsUpWaits,
+		expectsNoWait: expectsNoWait,
+	}
 	isRunning := r.guard != nil && r.guard.rules == rules && r.guard.ended.Err() == nil
 	if isRunning {
 		r.guard.forgetConflict()
@@ -142,7 +158,7 @@ func (r *run) ensureGuard(ctx context.Context, addsUpWaits bool) error {
 	}
 
 	r.stopGuard()
-	r.guard = startGuard(ctx, r.sessionOptions, rules)
+	r.guard = startGuard(ctx, r.sessionOptions, rules, &r.blocked)
 	if r.guard != nil || ctx.Err() != nil {
 		return ctx.Err()
 	}

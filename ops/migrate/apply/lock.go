@@ -135,26 +135,11 @@ func (r *run) runWatched(ctx context.Context, do func() error, reportActivity fu
 	return err
 }
 
-// reportBlockerChange calls Options.ReportBlocker if the blocker has changed. b is nil if the run continues.
-func (r *run) reportBlockerChange(b *Blocker) {
-	if r.options.ReportBlocker == nil || isSameBlocker(b, r.reportedBlocker) {
-		return
-	}
-	r.reportedBlocker = b
-	r.options.ReportBlocker(b)
-}
-
-func isSameBlocker(a, b *Blocker) bool {
-	if a == nil || b == nil {
-		return a == b
-	}
-	return a == b || a.PID != nil && b.PID != nil && *a.PID == *b.PID
-}
-
 // sessionActivitySQL finds out for whom a session waits, and how far its CREATE INDEX is.
 const sessionActivitySQL = `SELECT coalesce(p.phase, ''),
 	coalesce(p.blocks_done, 0), coalesce(p.blocks_total, 0), coalesce(p.tuples_done, 0), coalesce(p.tuples_total, 0),
-	b.pid, b.application_name, b.usename::text, host(b.client_addr), b.xact_start, b.backend_start, b.query_start, coalesce(b.state, '')
+	b.pid, b.application_name, b.usename::text, host(b.client_addr), b.xact_start, b.backend_start, b.query_start,
+	coalesce(b.state, ''), coalesce((SELECT min(virtualtransaction) FROM pg_locks WHERE pid = b.pid), '')
 	FROM pg_stat_activity a LEFT JOIN pg_stat_progress_create_index p USING (pid)
 	LEFT JOIN LATERAL (SELECT * FROM pg_stat_activity WHERE pid = ANY (pg_blocking_pids(a.pid))
 		ORDER BY xact_start NULLS LAST LIMIT 1) b ON a.wait_event_type = 'Lock'
@@ -172,6 +157,9 @@ func (r *run) readActivity(pid uint32) (activity string, blocker *Blocker) {
 		}
 		r.watcher = conn
 	}
+	if r.guard == nil { // which measures this more exactly
+		r.measureBlocking(ctx)
+	}
 	return querySessionActivity(ctx, r.watcher, pid)
 }
 
@@ -182,13 +170,14 @@ func querySessionActivity(ctx context.Context, conn connect.RowQuerier, pid uint
 	var blocks, totalBlocks, tuples, totalTuples int64
 	var s Blocker
 	err := conn.QueryRow(ctx, sessionActivitySQL, pid).Scan(&phase, &blocks, &totalBlocks, &tuples, &totalTuples,
-		&s.PID, &s.Application, &s.Role, &s.Client, &s.ConnectedAt, &s.SessionStart, &s.QueryStart, &s.State)
+		&s.PID, &s.Application, &s.Role, &s.Client, &s.ConnectedAt, &s.SessionStart, &s.QueryStart, &s.State,
+		&s.Transaction)
 	switch {
 	case err != nil:
 		return "", nil
 	case s.PID != nil:
 		phase, _, _ = strings.Cut(phase, "waiting for ") // such as "old snapshots"; the session says more
-		return strings.TrimSpace(phase+" waiting for ") + " " + describeTransaction(s.LockHolder), &s
+		return strings.TrimSpace(phase+" waiting for ") + " " + s.String(), &s
 	case phase == "":
 		return "", nil
 	case totalBlocks > 0:
@@ -197,17 +186,6 @@ func querySessionActivity(ctx context.Context, conn connect.RowQuerier, pid uint
 		phase += fmt.Sprintf(", %d%%", 100*tuples/totalTuples)
 	}
 	return phase, nil
-}
-
-// describeTransaction describes a session and when its transaction began. ConnectedAt must have the start of the
-// transaction.
-func describeTransaction(s ops.LockHolder) string {
-	startedAt := s.ConnectedAt
-	s.ConnectedAt = nil
-	if startedAt == nil {
-		return s.String()
-	}
-	return s.String() + ", in a transaction since " + startedAt.UTC().Format("15:04:05") + " UTC"
 }
 
 func (r *run) closeWatcher() {

@@ -99,6 +99,7 @@ func planSteps(tb testing.TB, c *Conn, f migrate.Folder, want func(migrate.Statu
 
 	prepared := ParseSteps(steps)
 	for i := range prepared {
+		prepared[i].Locks = locking.ListLocks(prepared[i].Script)
 		prepared[i].LockUpgrades = locking.FindUpgrades(prepared[i].Script)
 	}
 	return prepared

@@ -24,6 +24,10 @@ import (
 
 // runOutsideTransaction runs a file that cannot run in one transaction, and records its beginning and its end.
 func (r *run) runOutsideTransaction(ctx context.Context, stepIndex int, p PreparedStep) error {
+	if err := r.awaitTablesOfFile(ctx, p); err != nil {
+		return r.rollBackAndReport(ctx, p, Failure{AppliedStatements: p.Step.AppliedStatements}, err)
+	}
+
 	invalidBefore, err := r.findInvalidIndexes(ctx)
 	if err == nil {
 		err = r.recordStart(ctx, stepIndex, p)
@@ -168,7 +172,8 @@ func (r *run) repeatSetting(ctx context.Context, s script.Statement) error {
 // transaction, which causes only a warning.
 func (r *run) runAtomicGroup(ctx context.Context, stepIndex, firstStatement int, p PreparedStep) (f Failure, err error) {
 	order := newLockOrder(p)
-	err = r.retryWhileLocked(ctx, p, firstStatement, order, func() (isUndone bool, err error) {
+	end := p.Script.AtomicGroupEnd(firstStatement)
+	err = r.retryWhileLocked(ctx, p, firstStatement, end, order, func() (isUndone bool, err error) {
 		return r.tryAtomicGroup(ctx, stepIndex, firstStatement, p, order, &f.Statement)
 	})
 	hasSession := !r.conn.IsClosed() && r.conn.PgConn().TxStatus() == 'I'
@@ -217,7 +222,7 @@ func (r *run) runStatementWithoutTransaction(ctx context.Context, stepIndex, sta
 	s := p.Script.Statements[statementIndex]
 	r.reportStatement(p, statementIndex)
 	lift, restore := r.liftTimeoutsSQL(statementIndex, p)
-	err := r.retryWhileLocked(ctx, p, statementIndex, nil, func() (isUndone bool, err error) {
+	err := r.retryWhileLocked(ctx, p, statementIndex, statementIndex+1, nil, func() (isUndone bool, err error) {
 		if err := r.exec(ctx, lift); err != nil {
 			return true, err
 		}
@@ -231,7 +236,7 @@ func (r *run) runStatementWithoutTransaction(ctx context.Context, stepIndex, sta
 		return isUndoneOnFailure(s.Tag) && !s.IsConcurrent(), err
 	})
 	if err != nil {
-		return Failure{NothingRemains: isUndoneOnFailure(s.Tag) && isServerError(err)}, err
+		return Failure{NothingRemains: isEndedWait(err) || (isUndoneOnFailure(s.Tag) && isServerError(err))}, err
 	}
 	if err := r.checkIndexValid(context.WithoutCancel(ctx), s); err != nil {
 		return Failure{NothingRemains: errors.Is(err, errIndexInvalid)}, err

@@ -2,10 +2,15 @@ package apply
 
 import (
 	"context"
+	"math"
+	"slices"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/lockwait"
+	"github.com/dbbot/dbbot/ops/sql/script"
 )
 
 // Observer follows a file in the run's own session, to prepare its undo.
@@ -18,6 +23,43 @@ type Observer interface {
 	// errors count like those of a statement. resetSQL gives the session the settings with which a file begins.
 	BeginSaving(ctx context.Context, tx *pgx.Conn, resetSQL string) error
 	FinishSaving(ctx context.Context, tx *pgx.Conn, resetSQL string) error
+
+	// ListTablesToLock returns the tables that the saving locks in EXCLUSIVE mode, with their names for SQL.
+	// After SkipSaving there are none.
+	ListTablesToLock() []string
+	SkipSaving()
+}
+
+const (
+	// savingStatement is the Statement of the locks that only the saving needs.
+	savingStatement = math.MaxInt32
+	// shortSavingWait limits the wait for those locks if the file destroys no values.
+	shortSavingWait = 5 * time.Second
+)
+
+// includeSaving makes the wait of a file include the locks of its saving.
+func (r *run) includeSaving(w *tableWait, p PreparedStep) {
+	if !p.Script.IsOnePlainTransaction() {
+		return
+	}
+
+	w.observer = p.Observer
+	w.savingLimit = r.maxTableWait
+	if !slices.ContainsFunc(p.Script.Statements, mayChangeExistingRows) {
+		w.savingLimit = min(r.report.Wait.Duration+shortSavingWait, r.maxTableWait)
+	}
+}
+
+func newSavingLock(table string) lockwait.Lock {
+	return lockwait.Lock{Relation: table, Mode: "Exclusive", Statement: savingStatement}
+}
+
+// mayChangeExistingRows does not count changes of the schema, since they wait for their own locks.
+func mayChangeExistingRows(s script.Statement) bool {
+	if insert := s.Node.GetInsertStmt(); insert != nil {
+		return insert.GetWithClause() != nil || len(insert.GetOnConflictClause().GetTargetList()) > 0
+	}
+	return slices.Contains([]string{"UPDATE", "DELETE", "MERGE", "SELECT", "CALL", "DO"}, s.Tag)
 }
 
 // runObservedStep is runStep between the observer's readings.

@@ -1,7 +1,6 @@
 package apply
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -20,7 +19,8 @@ import (
 
 const (
 	// lockRetryTimeout limits the attempts after the first conflict, including the pauses in which everybody else
-	// continues. It exceeds any pause, so a second attempt always follows, however long the first one took.
+	// continues, but not the waits outside the queue. It exceeds any pause, so a second attempt always follows,
+	// however long the first one took.
 	lockRetryTimeout = 50 * time.Second
 	// The delay between two attempts doubles from minRetryDelay to maxRetryDelay. Half of each delay is random, so that
 	// two runs do not collide again.
@@ -41,17 +41,25 @@ type lockConflict struct {
 	Relation   uint32   // for which the migration waited; 0 if it is unknown or there is none
 	Mode       string   // of the wait for Relation, as in pg_locks
 	Blocker    *Blocker // nil if it is unknown, or if the wait was circular
+
+	IsUnexpected bool // the guard has ended the wait early, because the look had found no holder
 }
 
-// retryWhileLocked repeats do after a conflict of locks, if the attempt was undone. order is nil if do runs no
-// transaction. Otherwise a guard watches each attempt, and order learns from the conflicts.
-func (r *run) retryWhileLocked(ctx context.Context, p PreparedStep, statement int, order *lockOrder, do attempt) error {
+// retryWhileLocked calls do, which runs the statements from first to before end, when it is their turn. It repeats do
+// after a conflict of locks, if the attempt was undone. order is nil if do runs no transaction. Otherwise a guard
+// watches each attempt, and order learns from the conflicts.
+func (r *run) retryWhileLocked(
+	ctx context.Context, p PreparedStep, first, end int, order *lockOrder, do attempt,
+) error {
 	defer r.reportBlockerChange(nil)
-	var firstConflictAt time.Time
+	wait := r.newTableWait(p.listLocks(first, end), func(activity string) { r.reportProgress(p, first, activity) })
+	wait.order = order
+	wait.isInsideFile = first > 0
+	r.includeSaving(wait, p)
+
+	var spent time.Duration // on attempts and pauses, since the first conflict
 	for retry := 0; ; retry++ {
-		if order == nil {
-			r.stopGuard() // CONCURRENTLY would wait for its snapshot
-		} else if err := r.ensureGuard(ctx, retry < attemptsThatAddUpWaits); err != nil {
+		if err := r.prepareAttempt(ctx, p, retry, wait); err != nil {
 			return err
 		}
 
@@ -71,26 +79,60 @@ func (r *run) retryWhileLocked(ctx context.Context, p PreparedStep, statement in
 			return err
 		}
 
-		now := time.Now()
-		firstConflictAt = cmp.Or(firstConflictAt, now)
+		if retry > 0 {
+			spent += took
+		}
 		delay := chooseRetryDelay(conflict, retry, took)
-		hasTimeLeft := now.Sub(firstConflictAt)+delay+r.lockTimeout <= r.lockRetryTimeout
-		if !isUndone || !hasTimeLeft {
+		if !isUndone || spent+delay+r.lockTimeout > r.lockRetryTimeout {
 			return explainConflict(conflict, retry+1, err)
 		}
+		r.prepareRetry(ctx, p, first, wait, conflict, took)
 
-		// An early lock blocks its table during all the work. After long work, only a circular wait justifies that.
-		// The lock of the observer's saving never becomes one, because the file can go on without the saving.
-		isOfSaving := p.Observer != nil && conflict.Mode == "ExclusiveLock"
-		if order != nil && !isOfSaving && (conflict.IsCircular || took < r.lockTimeout) {
-			r.learnFromConflict(ctx, order, conflict)
-		}
-
-		r.reportProgress(p, statement, fmt.Sprintf(
+		r.reportProgress(p, first, fmt.Sprintf(
 			"no lock, rolled back to let others continue: %s. Attempt %d is next", conflict.describe(), retry+2))
+		spent += delay
+		r.report.Wait.Duration += min(took, r.lockTimeout) + delay
 		if !ops.Sleep(ctx, delay) {
 			return ctx.Err()
 		}
+	}
+}
+
+// prepareAttempt waits for the turn of an attempt, and starts its guard.
+func (r *run) prepareAttempt(ctx context.Context, p PreparedStep, retry int, wait *tableWait) error {
+	recheck := r.options.RecheckApprovers
+	if wait.isInsideFile { // a refusal would leave half of the file
+		recheck = nil
+	}
+	if err := r.awaitTurn(ctx, wait, recheck); err != nil {
+		return err
+	}
+
+	if wait.order == nil {
+		r.stopGuard() // CONCURRENTLY would wait for its snapshot
+		return nil
+	}
+	canAlwaysRepeat := p.Script.ParseError == ""
+	return r.ensureGuard(ctx, retry < attemptsThatAddUpWaits, retry == 0 && !wait.hasHolders && canAlwaysRepeat)
+}
+
+// prepareRetry lets the next look and the next attempt learn from a conflict.
+func (r *run) prepareRetry(
+	ctx context.Context, p PreparedStep, first int, wait *tableWait, conflict lockConflict, attemptTook time.Duration,
+) {
+	r.foundFreeAt = time.Time{}
+	if p.Observer != nil && conflict.Mode == "ExclusiveLock" { // the file can go on without the saving's lock
+		return
+	}
+	if wait.order == nil {
+		wait.learnHolder(conflict, first)
+		return
+	}
+	wait.learnHolder(conflict, wait.order.failedStatement)
+
+	// An early lock blocks its table during all the work. After long work, only a circular wait justifies that.
+	if conflict.IsCircular || (attemptTook < r.lockTimeout && !conflict.IsUnexpected) {
+		r.learnFromConflict(ctx, wait.order, conflict)
 	}
 }
 
@@ -136,6 +178,9 @@ func parseDeadlock(detail string) lockConflict {
 // chooseRetryDelay lets the application work at least as long as a circular wait may have blocked it.
 func chooseRetryDelay(conflict lockConflict, retry int, attemptTook time.Duration) time.Duration {
 	randomize := func(delay time.Duration) time.Duration { return delay/2 + rand.N(delay/2) }
+	if conflict.IsUnexpected { // the look that follows lets the application continue
+		return 0
+	}
 	if conflict.IsCircular {
 		return max(randomize(ops.Backoff(minCircularDelay, maxCircularDelay, retry)), min(attemptTook, maxRetryDelay))
 	}
@@ -149,7 +194,7 @@ func (conflict lockConflict) describe() string {
 	case conflict.Blocker == nil:
 		return "blocking session unknown"
 	}
-	return "waiting for " + describeTransaction(conflict.Blocker.LockHolder)
+	return "waiting for " + conflict.Blocker.String()
 }
 
 // explainConflict returns the error of the last attempt. If dbbot has ended that attempt, it returns a lock timeout.

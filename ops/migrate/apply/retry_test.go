@@ -31,6 +31,7 @@ func TestMigrationThatGaveWayAfterLongWorkGetsAnotherAttempt(t *testing.T) {
 			c.lockTimeout = 500 * time.Millisecond
 			c.lockRetryTimeout = minRetryDelay + c.lockTimeout
 			steps := planSteps(t, c, writeOneFile(t, migrate.GolangMigrate, sql), planAllUp)
+			steps[0].Locks = nil // as if the holder had begun after the look
 			testkit.FailOnError(t, c.Lock(t.Context(), ignoreWaitReport))
 
 			report, err := c.Run(t.Context(), steps, func(phase string, _, _ int64) {

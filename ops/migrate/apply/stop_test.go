@@ -131,7 +131,9 @@ func TestMigrationIsRetriedAfterLockTimeout(t *testing.T) {
 			}
 			ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 			defer stop()
-			_, err := c.Run(ctx, planSteps(t, c, f, planAllUp), func(phase string, _, _ int64) {
+			steps := planSteps(t, c, f, planAllUp)
+			steps[0].Locks = nil // as if the reader had begun after the look
+			_, err := c.Run(ctx, steps, func(phase string, _, _ int64) {
 				if strings.Contains(phase, "rolled back to let others continue") {
 					reports = append(reports, phase)
 					_, _ = reader.Exec(context.Background(), "COMMIT")
@@ -179,7 +181,7 @@ func TestMigrationOnPermanentlyLockedTableFailsAndNamesBlockingSession(t *testin
 		t.Fatal(err)
 	}
 	c := openConn(t, url, f.Tool, 2)
-	c.lockTimeout, c.lockRetryTimeout = 2*time.Second, 5*time.Second // long enough to find the blocker, even on a busy machine
+	c.maxTableWait = time.Millisecond
 	if err := c.Lock(t.Context(), ignoreWaitReport); err != nil {
 		t.Fatal(err)
 	}
@@ -188,10 +190,11 @@ func TestMigrationOnPermanentlyLockedTableFailsAndNamesBlockingSession(t *testin
 		t.Errorf("got %+v, %v, want a lock timeout in the second statement that leaves nothing", report.Failure, err)
 	}
 	pid := reader.PgConn().PID()
-	if message := fmt.Sprintf("0002_next.up.sql, line 1: session %d (shop) of ", pid); !strings.HasPrefix(err.Error(), message) || !strings.Contains(err.Error(), " UTC, is blocking the table. No changes of 0002_next remain.") {
+	namesSession := strings.Contains(err.Error(), fmt.Sprintf("orders is still held by session %d (shop) of ", pid))
+	if !namesSession || !strings.HasSuffix(err.Error(), " UTC. No changes of 0002_next remain.") {
 		t.Errorf("got %s, want an error that names the blocking session", err)
 	}
-	if want := fmt.Sprintf("Terminate that session, then retry: /db terminate %d %s.", pid, c.options.Alias); report.Failure.Hint != want {
+	if want := "Retry when it has ended. See what it does: /db activity orders."; report.Failure.Hint != want {
 		t.Errorf("got %s, want %s", report.Failure.Hint, want)
 	}
 }

@@ -28,12 +28,13 @@ func (r *run) runInTransaction(ctx context.Context, stepIndex int, p PreparedSte
 	var f Failure
 	wasCommitSent := false
 	order := newLockOrder(p)
-	err := r.retryWhileLocked(ctx, p, 0, order, func() (isUndone bool, err error) {
+	err := r.retryWhileLocked(ctx, p, 0, len(p.Script.Statements), order, func() (isUndone bool, err error) {
 		f, wasCommitSent, err = r.tryTransaction(ctx, stepIndex, p, order)
 		if err == nil || isCommitUncertain(r, wasCommitSent, err) {
 			return false, err
 		}
 		r.rollBack(ctx)
+		wasCommitSent = false // it was refused
 		return true, err
 	})
 	switch {
@@ -158,7 +159,7 @@ func (r *run) runFileAsWritten(ctx context.Context, _ int, p PreparedStep) (f Fa
 	}
 
 	f.NothingRemains = true
-	err = r.retryWhileLocked(ctx, p, 0, order, func() (isUndone bool, err error) {
+	err = r.retryWhileLocked(ctx, p, 0, 0, order, func() (isUndone bool, err error) {
 		tags, err := r.sendFile(ctx, p, order)
 		if err == nil && r.conn.PgConn().TxStatus() != 'I' {
 			err = errTransactionLeftOpen

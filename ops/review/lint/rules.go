@@ -20,7 +20,7 @@ const DefaultRule = "default-changed"
 var rules = []rule{
 	// These findings may mean that the run does not happen at all, so they come first.
 	newStatementRule("table-held", Blocks, Warning, checkBlockingSessions,
-		"The run waits for it, and gives up after a minute."),
+		"The run waits for it, for up to ten minutes."),
 
 	// The statement contradicts the existing schema, so it fails whatever the rows are.
 	newStatementRule("does-not-fit", Fails, Severe, checkSchemaConflicts,

@@ -134,6 +134,7 @@ var stepKinds = []stepKind{
 	}},
 	{regexp.MustCompile(`^an hour passes$`), func(c *Conversation, _ []string) { c.AdvanceClock(time.Hour) }},
 	{regexp.MustCompile(`^the newest card is deleted$`), func(c *Conversation, _ []string) { c.deleteCard() }},
+	{regexp.MustCompile(`^(\w+) reads (\w+)$`), func(c *Conversation, w []string) { c.Sessions[w[1]].read(c, w[2]) }},
 	{regexp.MustCompile(`^(\w+) lets go$`), func(c *Conversation, w []string) { c.Sessions[w[1]].commit(c) }},
 	{regexp.MustCompile(`^a minute begins$`), func(c *Conversation, _ []string) { c.RunSchedulerTick() }},
 	{regexp.MustCompile(`^(\w+) is (gone|there)$`), func(c *Conversation, w []string) {

@@ -35,6 +35,14 @@ func (c *Conversation) startSession(database string) *Transaction {
 	return s
 }
 
+// read ends the transaction, and begins one that only reads the table, like a report.
+func (t *Transaction) read(c *Conversation, table string) {
+	c.T.Helper()
+	if _, err := t.conn.Exec(c.T.Context(), "COMMIT; BEGIN; SELECT FROM "+table+" LIMIT 1"); err != nil {
+		c.T.Fatal(err)
+	}
+}
+
 // blockOtherSession makes another session wait for this one, and returns when it waits. The other session ends with the conversation.
 func (t *Transaction) blockOtherSession(c *Conversation) {
 	c.T.Helper()

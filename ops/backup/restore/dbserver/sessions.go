@@ -28,7 +28,7 @@ var ErrLiveClosed = fmt.Errorf("a live database may be closed: %w", ops.ErrOutco
 const liveLockTimeout = 15 * time.Second
 
 // LockLiveDatabase takes the lock that keeps migrations and backups away from the live database until the returned
-// session ends.
+// session ends. A migration that only waits for a table gives way.
 func (s *Server) LockLiveDatabase(
 	ctx context.Context, live string, progress ops.Progress,
 ) (lockSession *pgx.Conn, _ error) {
@@ -39,8 +39,9 @@ func (s *Server) LockLiveDatabase(
 	waitCtx, cancel := context.WithTimeout(ctx, cmp.Or(s.Target.LockTimeout, liveLockTimeout))
 	defer cancel()
 	for {
+		const lockSQL = "SELECT pg_try_advisory_lock($1) FROM pg_advisory_lock_shared($2)"
 		var isLocked bool
-		err := conn.QueryRow(waitCtx, "SELECT pg_try_advisory_lock($1)", ops.DatabaseLockKey).Scan(&isLocked)
+		err := conn.QueryRow(waitCtx, lockSQL, ops.DatabaseLockKey, ops.RestoreLockKey).Scan(&isLocked)
 		if err != nil && waitCtx.Err() == nil {
 			connect.Close(conn)
 			return nil, ExplainServerError(err)
