@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/loss"
 	"github.com/dbbot/dbbot/ops/migrate/watched"
 	"github.com/dbbot/dbbot/ops/problem"
 )
@@ -41,7 +42,7 @@ func (bc *backupCheck) describeWatchedMigrationAfter(record watched.Record, kept
 	}
 
 	change, isFound := record.FindLastChange(kept.Started, later[len(later)-1].Started)
-	hasDroppedTable := slices.ContainsFunc(kept.ListOpenLosses(), func(t backup.LostTable) bool { return t.IsDropped })
+	hasDroppedTable := slices.ContainsFunc(kept.ListOpenLosses(), func(t loss.LostTable) bool { return t.IsDropped })
 	mayExplainLoss := hasDroppedTable || change.Kind == watched.Replaced
 	if !isFound || !mayExplainLoss {
 		return ""
@@ -59,7 +60,7 @@ func (bc *backupCheck) describeLosses(ctx context.Context, p problem.Problem, ke
 		sentences = append(sentences, describeLostTables(b), keeping, bc.describeWatchedMigrationAfter(record, b))
 
 		for _, table := range b.ListOpenLosses() {
-			p.LostTables = append(p.LostTables, table.Name)
+			p.LostTables = append(p.LostTables, string(table.Name))
 		}
 	}
 	slices.Sort(p.LostTables)
@@ -78,8 +79,8 @@ func describeLostTables(kept backup.Backup) string {
 		return answer.Capitalize(kept.DescribeLoss()) + "."
 	}
 
-	facts := ops.Map(tables[:min(len(tables), maxCountedLostTables)], func(table backup.LostTable) string {
-		name := ops.PrintableName(table.Name)
+	facts := ops.Map(tables[:min(len(tables), maxCountedLostTables)], func(table loss.LostTable) string {
+		name := ops.PrintableName(table.Name.Short())
 		if table.IsDropped {
 			return name + " is gone"
 		}
@@ -90,13 +91,13 @@ func describeLostTables(kept backup.Backup) string {
 }
 
 // nameFurtherTables returns a sentence to append, because an answer to the alarm also covers these tables.
-func nameFurtherTables(tables []backup.LostTable) string {
+func nameFurtherTables(tables []loss.LostTable) string {
 	if len(tables) == 0 {
 		return ""
 	}
 
 	named := tables[:min(len(tables), problem.MaxNamedLostTables-maxCountedLostTables)]
-	names := ops.Map(named, func(table backup.LostTable) string { return ops.PrintableName(table.Name) })
+	names := ops.Map(named, func(table loss.LostTable) string { return ops.PrintableName(table.Name.Short()) })
 	if others := len(tables) - len(named); others > 0 {
 		names = append(names, "and "+ops.FormatCount(others, "more table"))
 	}
@@ -116,8 +117,8 @@ func describeAnomalies(database string, stored []backup.Backup) string {
 
 // suggestCopyOfLostData returns nil unless dbbot keeps a backup because newer ones lack its data.
 func (bc *backupCheck) suggestCopyOfLostData() *ops.Suggestion {
-	offered, loss := backup.ChooseBackupToOffer(bc.contents.Backups)
-	if loss == "" {
+	offered, lacked := backup.ChooseBackupToOffer(bc.contents.Backups)
+	if lacked == "" {
 		return nil
 	}
 

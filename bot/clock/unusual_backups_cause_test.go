@@ -6,30 +6,31 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/loss"
 	"github.com/dbbot/dbbot/ops/migrate/watched"
 	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 func TestWatchedMigrationIsBlamedOnlyForDroppedTables(t *testing.T) {
-	shrunk := backup.LostTable{Name: "public.sessions", RowsBefore: 900, Rows: 100}
-	emptied := backup.LostTable{Name: "public.sessions", RowsBefore: 900}
-	dropped := backup.LostTable{Name: "public.coupons", RowsBefore: 900, IsDropped: true}
+	shrunk := loss.LostTable{Name: "public.sessions", RowsBefore: 900, Rows: 100}
+	emptied := loss.LostTable{Name: "public.sessions", RowsBefore: 900}
+	dropped := loss.LostTable{Name: "public.coupons", RowsBefore: 900, IsDropped: true}
 	restored := dropped
 	restored.RestoredAt = time.Unix(1, 0)
 
 	for _, tt := range []struct {
 		name     string
 		kind     watched.ChangeKind
-		tables   []backup.LostTable
+		tables   []loss.LostTable
 		isBlamed bool
 	}{
-		{"deleted rows", watched.Migrated, []backup.LostTable{shrunk}, false},
-		{"emptied table", watched.Migrated, []backup.LostTable{emptied}, false},
-		{"dropped table that is back", watched.Migrated, []backup.LostTable{restored, shrunk}, false},
-		{"dropped table", watched.Migrated, []backup.LostTable{dropped}, true},
-		{"dropped table and deleted rows", watched.Migrated, []backup.LostTable{shrunk, dropped}, true},
-		{"emptied table after a reset", watched.Replaced, []backup.LostTable{emptied}, true},
+		{"deleted rows", watched.Migrated, []loss.LostTable{shrunk}, false},
+		{"emptied table", watched.Migrated, []loss.LostTable{emptied}, false},
+		{"dropped table that is back", watched.Migrated, []loss.LostTable{restored, shrunk}, false},
+		{"dropped table", watched.Migrated, []loss.LostTable{dropped}, true},
+		{"dropped table and deleted rows", watched.Migrated, []loss.LostTable{shrunk, dropped}, true},
+		{"emptied table after a reset", watched.Replaced, []loss.LostTable{emptied}, true},
 	} {
 		n := newSchedulerFixture(t)
 		record := watched.Record{Changes: []watched.Change{{Tool: "Knex", Kind: tt.kind, SeenAt: n.now}}}

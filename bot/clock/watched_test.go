@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/loss"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/watched"
 	"github.com/dbbot/dbbot/ops/postgres"
@@ -106,7 +107,7 @@ func TestWatchedMigrationExplainsOnlyWhatFollowsIt(t *testing.T) {
 		check.contents.Backups = make([]backup.Backup, 2)
 		check.contents.Backups[0].Started = at
 		check.contents.Backups[1].Started = at.Add(-time.Hour)
-		check.contents.Backups[1].KeepReason = &backup.KeepReason{LostTables: []backup.LostTable{{IsDropped: true}}}
+		check.contents.Backups[1].KeepReason = &backup.KeepReason{LostTables: []loss.LostTable{{IsDropped: true}}}
 
 		change, _ := incidents.NewChangeFinder(noRequests{}, n.fakeStateDB)(t.Context(), "orders", at)
 		for place, text := range map[string]string{

@@ -10,13 +10,14 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/loss"
 )
 
 // KeepCommand protects a backup from the retention rules. With a table, it lets dbbot watch that table again.
 func KeepCommand(t Tools) command.Command {
 	return newStoredBackupCommand(t, command.BackupKeepInfo, func(watchedTable string) storedBackupChange {
 		if watchedTable != "" {
-			return newWatchTableChange(t, watchedTable)
+			return newWatchTableChange(t, loss.TableName(watchedTable))
 		}
 		return newKeepChange(t)
 	})

@@ -18,6 +18,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/dump"
 	"github.com/dbbot/dbbot/ops/backup/service"
+	"github.com/dbbot/dbbot/ops/loss"
 )
 
 // fakeBackupTaker takes backups into a fake store, returns the given results, and records its calls.
@@ -96,8 +97,8 @@ func (f *fakeBackupTaker) StopKeeping(_ context.Context, _ string, id backup.ID)
 	return f.changeErr
 }
 
-func (f *fakeBackupTaker) WatchTable(_ context.Context, _, table string) error {
-	f.calls = append(f.calls, "watch "+table)
+func (f *fakeBackupTaker) WatchTable(_ context.Context, _ string, table loss.TableName) error {
+	f.calls = append(f.calls, "watch "+string(table))
 	return f.changeErr
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/dump"
 	"github.com/dbbot/dbbot/ops/backup/service"
+	"github.com/dbbot/dbbot/ops/loss"
 )
 
 type Tools struct {
@@ -53,7 +54,7 @@ type BackupEditor interface {
 	Keep(ctx context.Context, database string, id backup.ID, reason backup.KeepReason) error
 	StopKeeping(ctx context.Context, database string, id backup.ID) error
 	// WatchTable takes back the answer that a table shrinks regularly.
-	WatchTable(ctx context.Context, database, table string) error
+	WatchTable(ctx context.Context, database string, table loss.TableName) error
 	// Delete refuses to delete the newest verified backup of a database, kept backups, and backups that are in use.
 	Delete(ctx context.Context, database string, id backup.ID) error
 }

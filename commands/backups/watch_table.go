@@ -8,11 +8,12 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/loss"
 )
 
 // newWatchTableChange takes back the answer that a table shrinks regularly. dbbot then keeps backups for it again.
-func newWatchTableChange(t Tools, table string) storedBackupChange {
-	name := FormatTableName(table)
+func newWatchTableChange(t Tools, table loss.TableName) storedBackupChange {
+	name := answer.ShortName(table.Short())
 	effect := answer.PlainText("If " + name + " shrinks, dbbot raises an alarm and keeps the backup from before.")
 
 	return storedBackupChange{
@@ -38,12 +39,7 @@ func newWatchTableChange(t Tools, table string) storedBackupChange {
 }
 
 // NewWatchTableButton takes back the answer that a table shrinks regularly.
-func NewWatchTableButton(database, table string) answer.Button {
-	call := command.BackupKeepInfo.Call(command.Latest, database, table)
-	return answer.Button{Name: "Watch " + FormatTableName(table) + " again", Call: call}
-}
-
-// FormatTableName omits the schema public.
-func FormatTableName(table string) string {
-	return answer.ShortName(answer.WithoutPublicSchema(table))
+func NewWatchTableButton(database string, table loss.TableName) answer.Button {
+	call := command.BackupKeepInfo.Call(command.Latest, database, string(table))
+	return answer.Button{Name: "Watch " + answer.ShortName(table.Short()) + " again", Call: call}
 }

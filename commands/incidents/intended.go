@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/loss"
 	"github.com/dbbot/dbbot/ops/problem"
 )
 
@@ -67,7 +67,8 @@ func listAnswers(a alarm.Alarm) []answer.Button {
 	}
 
 	const maxNamesBytes = 130 // Slack's dialog takes 300 characters
-	tables := strings.Join(ops.Map(a.LostTables, backups.FormatTableName), ", ")
+	formatName := func(table string) string { return answer.ShortName(loss.TableName(table).Short()) }
+	tables := strings.Join(ops.Map(a.LostTables, formatName), ", ")
 	if len(tables) > maxNamesBytes {
 		tables = "this alarm's " + ops.FormatCount(len(a.LostTables), "table")
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/service"
+	"github.com/dbbot/dbbot/ops/loss"
 )
 
 // BackupStoreReader returns when ctx ends, even if the store hangs.
@@ -74,8 +74,8 @@ func (t Tools) readShrinkingTables(ctx context.Context, asker command.Asker, tar
 	return section
 }
 
-func describeShrinkingTable(table backup.ShrinkingTable, asker command.Asker) answer.Text {
-	name := answer.Text{answer.LiteralSpan(backups.FormatTableName(table.Name))}
+func describeShrinkingTable(table loss.ShrinkingTable, asker command.Asker) answer.Text {
+	name := answer.Text{answer.LiteralSpan(answer.ShortName(table.Name.Short()))}
 	if table.IsDropped {
 		name = answer.Textf("%v and dropped tables with other digits", name)
 	}

@@ -40,7 +40,7 @@ func (t Tools) describeWipe(ctx context.Context, database string, wipe loss.Wipe
 
 	p.Summary = strings.Join(facts, ". ")
 	p.Since = wipe.LastGoodAt
-	p.EmptiedTables = ops.Map(wipe.Tables, func(table loss.Table) string { return table.Name })
+	p.EmptiedTables = ops.Map(wipe.Tables, func(table loss.Table) string { return table.SQLName })
 	p.Fix = "Stop what deleted the data, such as tests that use this database. Then restore it."
 	if wipe.UnorderedTool != "" {
 		p.Topic = problem.UnorderedMigrationTopic
@@ -79,7 +79,7 @@ func (t Tools) findWatchedMigration(ctx context.Context, database string, goodAt
 func sumTables(tables []loss.Table) (rows int64, names []string) {
 	for _, table := range tables {
 		rows += table.Rows
-		names = append(names, strings.TrimPrefix(table.Name, "public."))
+		names = append(names, table.Name().Short())
 	}
 	return rows, names
 }

@@ -21,7 +21,7 @@ const countTimeout = 10 * time.Second
 func (t Tools) estimateRows(ctx context.Context, database string, watched []loss.Table) ([]loss.Estimate, error) {
 	var keys []string
 	for _, table := range watched {
-		keys = append(keys, table.Name, strconv.FormatInt(table.OID, 10))
+		keys = append(keys, table.SQLName, strconv.FormatInt(table.OID, 10))
 	}
 
 	var estimates postgres.Reading[[]loss.Estimate]

@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/loss"
 	"github.com/dbbot/dbbot/ops/problem"
 )
 
@@ -19,7 +20,7 @@ func findLastGoodTime(stored []backup.Backup, wipe problem.Problem) time.Time {
 	if !wipe.LossFoundAt.IsZero() {
 		stored = ops.Filter(stored, func(b backup.Backup) bool { return b.Started.Before(wipe.LossFoundAt) })
 	}
-	return backup.FindLastTimeWithRows(stored, wipe.Since, wipe.EmptiedTables)
+	return backup.FindLastTimeWithRows(stored, wipe.Since, ops.Map(wipe.EmptiedTables, loss.ParseTableName))
 }
 
 // listWantedStates returns what to look for: the typed time, else the time before each open loss, else the present.
@@ -39,7 +40,7 @@ func (t Tools) listWantedStates(ctx context.Context, target ops.Target, typedPoi
 	stored := t.tryListBackups(ctx, target.Database)
 	return ops.Map(wipes, func(wipe problem.Problem) wantedState {
 		state := newState(findLastGoodTime(stored, wipe))
-		state.lostTables = wipe.EmptiedTables
+		state.lostTables = ops.Map(wipe.EmptiedTables, loss.ParseTableName)
 		if len(wipes) > 1 {
 			state.lostData = state.nameLostTables()
 		}
@@ -50,14 +51,14 @@ func (t Tools) listWantedStates(ctx context.Context, target ops.Target, typedPoi
 // wantedState is a moment whose data people may want back.
 type wantedState struct {
 	wantedPoint
-	lostData   string   // names one of several open losses; otherwise empty
-	lostTables []string // of the open loss, if there is one
+	lostData   string           // names one of several open losses; otherwise empty
+	lostTables []loss.TableName // of the open loss, if there is one
 }
 
 const maxNamedLostTables = 3
 
 func (w wantedState) nameLostTables() string {
-	names := ops.Map(w.lostTables, command.FormatQuotedName)
+	names := ops.Map(w.lostTables, loss.TableName.Short)
 	if len(names) == 0 {
 		return "the migration history"
 	}
@@ -73,7 +74,7 @@ func (t Tools) listNamedTables(ctx context.Context, p rewindPlan) (names []strin
 	stored := t.tryListBackups(ctx, p.Alias)
 	for _, kept := range stored {
 		if !p.Point.At.After(kept.Started) {
-			names = append(names, ops.Map(kept.ListOpenLosses(), func(l backup.LostTable) string { return l.Name })...)
+			names = append(names, ops.Map(kept.ListOpenLosses(), func(l loss.LostTable) string { return string(l.Name) })...)
 		}
 	}
 

@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore"
+	"github.com/dbbot/dbbot/ops/loss"
 )
 
 // DescribeEmptyTables says before a restore which tables will be empty, because the backup leaves out their rows.
@@ -116,9 +117,9 @@ func (t Tools) findOmittedTables(ctx context.Context, plan RestorePlan) backup.O
 	return b.WithoutRows
 }
 
-// lacksAllRowsOf takes the tables of an alarm, whose names may have quotes.
-func lacksAllRowsOf(b backup.Backup, tables []string) bool {
-	isSaved := func(name string) bool { return !b.WithoutRows.Includes(strings.ReplaceAll(name, `"`, "")) }
+// lacksAllRowsOf reports whether a backup leaves out all tables of an alarm.
+func lacksAllRowsOf(b backup.Backup, tables []loss.TableName) bool {
+	isSaved := func(name loss.TableName) bool { return !b.WithoutRows.Includes(string(name)) }
 	return len(tables) > 0 && !slices.ContainsFunc(tables, isSaved)
 }
 

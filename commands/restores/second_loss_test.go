@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/loss"
 	"github.com/dbbot/dbbot/ops/problem"
 )
 
@@ -19,7 +20,7 @@ func TestRestoreOffersTheBackupBeforeEachOpenLoss(t *testing.T) {
 	var alarms []alarm.Alarm
 	for i, table := range map[int]string{1: "Order", 2: "Poll"} {
 		kept := &contents.Backups[i]
-		lost := []backup.LostTable{{Name: "public." + table}}
+		lost := []loss.LostTable{{Name: loss.TableName("public." + table)}}
 		kept.KeepReason = &backup.KeepReason{By: ops.DbbotUser, LostTables: lost}
 
 		wipe := problem.Problem{Database: "orders", Kind: problem.DataWiped, Summary: "Rows are gone"}

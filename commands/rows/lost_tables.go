@@ -5,13 +5,14 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/loss"
 	"github.com/dbbot/dbbot/ops/tablerows"
 )
 
 // LossRecorder ends the losses for which backups are kept.
 type LossRecorder interface {
 	// RecordRestoredTables calls isRestored for each lost table, with the backup that has its rows.
-	RecordRestoredTables(ctx context.Context, database string, isRestored func(backup.ID, backup.LostTable) bool) error
+	RecordRestoredTables(ctx context.Context, database string, isRestored func(backup.ID, loss.LostTable) bool) error
 }
 
 // recordRestoredTables follows an undo, or a restore from a copy. If it fails, the loss stays open with its alarm.
@@ -22,8 +23,9 @@ func (t Tools) recordRestoredTables(
 		return
 	}
 
-	_ = t.Losses.RecordRestoredTables(ctx, plan.Alias, func(kept backup.ID, lost backup.LostTable) bool {
-		returned, hasReturned := ops.Find(inserted, func(r tablerows.InsertedRows) bool { return r.Table == lost.Name })
+	_ = t.Losses.RecordRestoredTables(ctx, plan.Alias, func(kept backup.ID, lost loss.LostTable) bool {
+		table := string(lost.Name)
+		returned, hasReturned := ops.Find(inserted, func(r tablerows.InsertedRows) bool { return r.Table == table })
 		areEnough := returned.Rows >= lost.RowsBefore-lost.Rows
 
 		switch {
@@ -32,9 +34,9 @@ func (t Tools) recordRestoredTables(
 		case plan.CopyName == "":
 			return areEnough && plan.UndoTable.RequestedAt.Before(lost.FoundAt)
 		case source.isAtProvider: // dbbot does not know whether that copy is from before the loss
-			return areEnough && t.hasAllRowsOfCopy(ctx, plan.Alias, source, lost.Name)
+			return areEnough && t.hasAllRowsOfCopy(ctx, plan.Alias, source, table)
 		}
-		return source.backup.ID == kept && t.hasAllRowsOfCopy(ctx, plan.Alias, source, lost.Name)
+		return source.backup.ID == kept && t.hasAllRowsOfCopy(ctx, plan.Alias, source, table)
 	})
 }
 

@@ -2,7 +2,6 @@ package rows
 
 import (
 	"encoding/json"
-	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
@@ -10,6 +9,7 @@ import (
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/loss"
 	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/tablerows"
 )
@@ -74,11 +74,11 @@ func (r rowChangePlan) countRowBalance(statements []script.Statement, result tab
 	balance := &ops.RowBalance{Deleted: map[string]int64{}}
 	for i, own := range result.Tables {
 		if r.SQL != "" && statements[i].Node.GetDeleteStmt() != nil {
-			balance.Deleted[strings.ReplaceAll(own.Table, `"`, "")] += own.Rows
+			balance.Deleted[string(loss.ParseTableName(own.Table))] += own.Rows
 		}
 	}
 	for _, related := range result.Cascaded {
-		balance.Deleted[strings.ReplaceAll(related.Table, `"`, "")] += related.Rows
+		balance.Deleted[string(loss.ParseTableName(related.Table))] += related.Rows
 	}
 	for _, returned := range result.Inserted {
 		balance.Deleted[returned.Table] -= returned.Rows

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/loss"
 )
 
 // These limits define an unusual backup, compared with the median of the verified backups before it. The minimum
@@ -29,13 +30,13 @@ func DescribeAnomalies(b Backup, before []Backup) (sentences []string) {
 		sentences = append(sentences, describeDurationAnomaly(b, usual)...)
 	}
 
-	lost := ops.Filter(c.listLostTables(), func(table LostTable) bool {
+	lost := ops.Filter(c.listLostTables(), func(table loss.LostTable) bool {
 		return !slices.ContainsFunc(c.before, func(earlier Backup) bool { return earlier.explainsByApproval(table) })
 	})
-	if dropped := ops.Filter(lost, func(t LostTable) bool { return t.IsDropped }); len(dropped) > 0 {
+	if dropped := ops.Filter(lost, func(t loss.LostTable) bool { return t.IsDropped }); len(dropped) > 0 {
 		sentences = append(sentences, "Missing tables: "+describeLostTables(dropped)+".")
 	}
-	if shrunk := ops.Filter(lost, func(t LostTable) bool { return !t.IsDropped }); len(shrunk) > 0 {
+	if shrunk := ops.Filter(lost, func(t loss.LostTable) bool { return !t.IsDropped }); len(shrunk) > 0 {
 		sentences = append(sentences, "Far fewer rows than usual: "+describeLostTables(shrunk)+".")
 	}
 	return sentences

@@ -29,12 +29,12 @@ func TestBackupAnomaliesReportUnusualSizeDurationAndRowCounts(t *testing.T) {
 		"three times as long":            {took(3 * time.Minute), nightlyBackups(9), ""},
 		"longer":                         {took(4 * time.Minute), nightlyBackups(9), "It took much longer than usual: 4.0 times the median of the 7 before it."},
 		"longer, by seconds":             {took(50 * time.Second), nightlyBackups(9, took(time.Second)), ""},
-		"fewer rows":                     {rows(6999), nightlyBackups(9), "Far fewer rows than usual: public.orders (6999, and 10000 before)."},
+		"fewer rows":                     {rows(6999), nightlyBackups(9), "Far fewer rows than usual: orders (6999, and 10000 before)."},
 		"a few rows fewer":               {rows(7000), nightlyBackups(9), ""},
 		"of a small table":               {rows(1), nightlyBackups(9, rows(100)), ""},
-		"empty table":                    {rows(0), nightlyBackups(9, rows(100)), "Far fewer rows than usual: public.orders (0, and 100 before)."},
-		"no table":                       {none, nightlyBackups(9), "Missing tables: public.orders."},
-		"no table, and one before":       {none, nightlyBackups(2), "Missing tables: public.orders."},
+		"empty table":                    {rows(0), nightlyBackups(9, rows(100)), "Far fewer rows than usual: orders (0, and 100 before)."},
+		"no table":                       {none, nightlyBackups(9), "Missing tables: orders."},
+		"no table, and one before":       {none, nightlyBackups(2), "Missing tables: orders."},
 		"the first":                      {size(1), nil, ""},
 		"only two before":                {size(1), nightlyBackups(3), ""},
 		"the others failed verification": {none, nightlyBackups(9, markFailed), ""},
@@ -67,8 +67,8 @@ func TestAnomaliesCompareOnlyWithSevenPreviousBackups(t *testing.T) {
 			all[i].Contents.Tables = append(all[i].Contents.Tables, temporary)
 		}
 	}
-	if got := DescribeAnomalies(all[0], all); len(got) != 1 || got[0] != "Missing tables: public.left." {
-		t.Errorf("anomalies = %q, want only that public.left is missing", got)
+	if got := DescribeAnomalies(all[0], all); len(got) != 1 || got[0] != "Missing tables: left." {
+		t.Errorf("anomalies = %q, want only that left is missing", got)
 	}
 }
 
@@ -102,7 +102,7 @@ func TestRotatingPartitionsAreNotReportedAsMissingTables(t *testing.T) {
 		}
 	}
 	all[0].Contents.Tables = all[0].Contents.Tables[:8]
-	const want = "Far fewer rows than usual: public.events (7000, and 14000 before)."
+	const want = "Far fewer rows than usual: events (7000, and 14000 before)."
 	if got := DescribeAnomalies(all[0], all[1:]); len(got) != 1 || got[0] != want {
 		t.Errorf("anomalies = %q, want missing partitions", got)
 	}
@@ -115,7 +115,7 @@ func TestAnomalyNamesOnlyFiveOfManyMissingTables(t *testing.T) {
 		table := Table{Schema: "public", Name: fmt.Sprintf("t%04d\n", n), Rows: 1}
 		all[1].Contents.Tables = append(all[1].Contents.Tables, table)
 	}
-	want := `Missing tables: public.t0000\u000a, public.t0001\u000a, public.t0002\u000a, public.t0003\u000a, public.t0004\u000a and 995 more.`
+	want := `Missing tables: t0000\u000a, t0001\u000a, t0002\u000a, t0003\u000a, t0004\u000a and 995 more.`
 	if got := DescribeAnomalies(all[0], all[1:]); len(got) != 1 || got[0] != want {
 		t.Errorf("anomalies = %q, want %q", got, want)
 	}

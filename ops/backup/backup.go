@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/loss"
 )
 
 // ID identifies a backup. It contains the database and the start time in UTC: "orders-20261123-030000-7f3a".
@@ -122,8 +123,8 @@ type KeepReason struct {
 	Why string
 
 	// Versions up to 0.10 ignore these fields.
-	Until      time.Time   `json:",omitzero"`  // zero: no limit
-	LostTables []LostTable `json:",omitempty"` // that newer backups lack
+	Until      time.Time        `json:",omitzero"`  // zero: no limit
+	LostTables []loss.LostTable `json:",omitempty"` // that newer backups lack
 }
 
 // Lease says that a restore, a verification or an open request needs a backup. It ends at Until even if its holder

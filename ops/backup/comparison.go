@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/loss"
 )
 
 // maxComparedBackups is how many verified backups say what is usual.
@@ -75,7 +76,7 @@ func (b Backup) findTablesMissingIn(newer Backup) map[string]bool {
 }
 
 // listLaterRestores returns the tables that dbbot has restored since a backup that lacks their rows.
-func (c comparison) listLaterRestores(b Backup) (restored []LostTable) {
+func (c comparison) listLaterRestores(b Backup) (restored []loss.LostTable) {
 	for _, kept := range c.kept {
 		for _, table := range kept.KeepReason.LostTables {
 			if kept.Started.Before(b.Started) && b.Started.Before(table.RestoredAt) {
@@ -99,31 +100,31 @@ func (c comparison) addRestoredRows(b Backup, counts rowCounts) rowCounts {
 }
 
 // listLostTables omits the tables that shrink regularly, except after a reset.
-func (c comparison) listLostTables() []LostTable {
+func (c comparison) listLostTables() []loss.LostTable {
 	var earlier []rowCounts
 	for i, b := range c.before {
 		earlier = append(earlier, c.addRestoredRows(b, c.counts[i]))
 	}
 
 	now := c.addRestoredRows(c.newest, c.now)
-	lost := ops.Filter(listLostTables(now, earlier), func(table LostTable) bool {
-		return now[table.Name].isReset || !c.newest.Expected.covers(table)
+	lost := ops.Filter(listLostTables(now, earlier), func(table loss.LostTable) bool {
+		return now[table.Name].isReset || !c.newest.Expected.Covers(table)
 	})
 	return c.omitPossiblePartitions(lost)
 }
 
 // omitPossiblePartitions is for a newest backup that names no roots. There, a dropped table may be a partition if
 // another name differs only in digits.
-func (c comparison) omitPossiblePartitions(lost []LostTable) []LostTable {
+func (c comparison) omitPossiblePartitions(lost []loss.LostTable) []loss.LostTable {
 	if c.newest.Contents.HasRoots {
 		return lost
 	}
 
 	patterns := map[string]bool{}
 	for _, t := range c.newest.Contents.Tables {
-		patterns[removeDigits(t.qualifiedName())] = true
+		patterns[t.tableName().WithoutDigits()] = true
 	}
-	return ops.Filter(lost, func(t LostTable) bool { return !t.IsDropped || !patterns[removeDigits(t.Name)] })
+	return ops.Filter(lost, func(t loss.LostTable) bool { return !t.IsDropped || !patterns[t.Name.WithoutDigits()] })
 }
 
 // listComparableSizes returns the predecessors whose size and duration say what is usual. It returns none if a known
@@ -151,15 +152,15 @@ func (c comparison) differsInShrinkingTable(earlier rowCounts) bool {
 
 	shrunk := listLostTables(c.now, []rowCounts{earlier})
 	grown := listLostTables(earlier, []rowCounts{c.now})
-	return slices.ContainsFunc(slices.Concat(shrunk, grown), c.newest.Expected.covers)
+	return slices.ContainsFunc(slices.Concat(shrunk, grown), c.newest.Expected.Covers)
 }
 
 // FindLosses returns the tables that b suddenly lacks, or has with far fewer rows than most earlier backups. They are
 // listed under the last verified backup that has their rows.
-func (b Backup) FindLosses(others []Backup) map[ID][]LostTable {
+func (b Backup) FindLosses(others []Backup) map[ID][]loss.LostTable {
 	c := b.compareWithPredecessors(others)
 
-	losses := map[ID][]LostTable{}
+	losses := map[ID][]loss.LostTable{}
 	for _, lost := range c.listLostTables() {
 		for i, earlier := range c.before {
 			count := c.counts[i][lost.Name]

@@ -3,10 +3,10 @@ package backup
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/loss"
 )
 
 // LatestRestorable returns the backup that "latest" means in a restore: the newest one that did not fail its
@@ -30,8 +30,8 @@ func LatestRestorable(backups []Backup) (latest Backup, note string) {
 }
 
 // ChooseBackupToOffer returns the backup for people who have lost data. That is the latest restorable one, unless an earlier one is
-// kept and has data that newer ones lack. loss then names that data, as part of a sentence. backups are newest first, and not empty.
-func ChooseBackupToOffer(backups []Backup) (offered Backup, loss string) {
+// kept and has data that newer ones lack. lacked then names that data, as part of a sentence. backups are newest first, and not empty.
+func ChooseBackupToOffer(backups []Backup) (offered Backup, lacked string) {
 	for i, b := range backups {
 		if b.KeepReason == nil || b.FailedVerification() {
 			continue
@@ -54,31 +54,31 @@ func ChooseBackupToOffer(backups []Backup) (offered Backup, loss string) {
 
 // listOtherLosses returns what the newest backup lacks of a kept one that has no open loss. Either dbbot has restored
 // the rows since the newest backup, or 0.10 has recorded no loss because a person kept the backup already.
-func (b Backup) listOtherLosses(successor, newest Backup) []LostTable {
+func (b Backup) listOtherLosses(successor, newest Backup) []loss.LostTable {
 	if restored := b.KeepReason.LostTables; len(restored) > 0 {
-		return ops.Filter(restored, func(table LostTable) bool { return newest.Started.Before(table.RestoredAt) })
+		return ops.Filter(restored, func(table loss.LostTable) bool { return newest.Started.Before(table.RestoredAt) })
 	}
 
 	wasIntended := b.Started.Before(b.Expected.AcceptedAt)
 	if wasIntended || len(successor.ListLossesSince(b)) == 0 {
 		return nil
 	}
-	return ops.Filter(newest.ListLossesSince(b), func(table LostTable) bool { return !b.Expected.covers(table) })
+	return ops.Filter(newest.ListLossesSince(b), func(table loss.LostTable) bool { return !b.Expected.Covers(table) })
 }
 
 // FindBackupBeforeLoss returns the backup that dbbot would offer in place of a chosen one, because the chosen one is from after a
-// loss. If it is not, loss is empty. backups are newest first.
-func FindBackupBeforeLoss(backups []Backup, chosen ID) (earlier Backup, loss string) {
+// loss. If it is not, lacked is empty. backups are newest first.
+func FindBackupBeforeLoss(backups []Backup, chosen ID) (earlier Backup, lacked string) {
 	i := slices.IndexFunc(backups, func(b Backup) bool { return b.ID == chosen })
 	if i < 0 {
 		return Backup{}, ""
 	}
 
-	earlier, loss = ChooseBackupToOffer(backups[i:])
-	if loss == "" || earlier.ID == chosen {
+	earlier, lacked = ChooseBackupToOffer(backups[i:])
+	if lacked == "" || earlier.ID == chosen {
 		return Backup{}, ""
 	}
-	return earlier, loss
+	return earlier, lacked
 }
 
 // recentLossTTL is how long people probably mean a loss between two backups when they ask for lost data. After that,
@@ -105,9 +105,7 @@ func (e EarlierLoss) IsAmbiguous() bool {
 
 // FindLastTimeWithRows returns the start of the last backup that is newer than goodAt, and still has the rows of the
 // tables that were emptied afterwards. Without one, it returns goodAt. backups are newest first.
-func FindLastTimeWithRows(backups []Backup, goodAt time.Time, emptied []string) time.Time {
-	emptied = ops.Map(emptied, func(name string) string { return strings.ReplaceAll(name, `"`, "") })
-
+func FindLastTimeWithRows(backups []Backup, goodAt time.Time, emptied []loss.TableName) time.Time {
 	var previous Backup
 	for _, b := range slices.Backward(backups) {
 		switch {
@@ -125,24 +123,24 @@ func FindLastTimeWithRows(backups []Backup, goodAt time.Time, emptied []string) 
 }
 
 // isKeptForLossOf is false for a backup that is kept only for other tables. It may be from after this loss.
-func (b Backup) isKeptForLossOf(tables []string) bool {
+func (b Backup) isKeptForLossOf(tables []loss.TableName) bool {
 	lost := b.ListOpenLosses()
 	if len(lost) == 0 || len(tables) == 0 {
 		return b.IsKeptForLoss()
 	}
-	return slices.ContainsFunc(lost, func(table LostTable) bool { return slices.Contains(tables, table.Name) })
+	return slices.ContainsFunc(lost, func(table loss.LostTable) bool { return slices.Contains(tables, table.Name) })
 }
 
-func (b Backup) hasRowsIn(tables []string) bool {
+func (b Backup) hasRowsIn(tables []loss.TableName) bool {
 	counts := b.countRows(b, nil)
-	return len(tables) > 0 && !slices.ContainsFunc(tables, func(name string) bool { return counts[name].rows == 0 })
+	return len(tables) > 0 && !slices.ContainsFunc(tables, func(name loss.TableName) bool { return counts[name].rows == 0 })
 }
 
 // FindBackupBeforeLossOrDrop is FindBackupBeforeLoss, but also finds the backup before a migration of dbbot that has
 // dropped tables. That is no loss which needs an alarm, but people may regret it.
-func FindBackupBeforeLossOrDrop(backups []Backup, chosen ID) (earlier Backup, loss string) {
-	if earlier, loss = FindBackupBeforeLoss(backups, chosen); loss != "" {
-		return earlier, loss
+func FindBackupBeforeLossOrDrop(backups []Backup, chosen ID) (earlier Backup, lacked string) {
+	if earlier, lacked = FindBackupBeforeLoss(backups, chosen); lacked != "" {
+		return earlier, lacked
 	}
 
 	position := slices.IndexFunc(backups, func(b Backup) bool { return b.ID == chosen })
@@ -151,7 +149,7 @@ func FindBackupBeforeLossOrDrop(backups []Backup, chosen ID) (earlier Backup, lo
 	}
 
 	for _, b := range backups[position+1:] {
-		dropped := ops.Filter(backups[position].ListLossesSince(b), func(t LostTable) bool { return t.IsDropped })
+		dropped := ops.Filter(backups[position].ListLossesSince(b), func(t loss.LostTable) bool { return t.IsDropped })
 		if b.By == ByMigration && !b.FailedVerification() && len(dropped) > 0 {
 			return b, ops.RedactedExcerpt(LossPrefix + describeLostTables(dropped))
 		}

@@ -69,7 +69,7 @@ func TestOfferedBackupIsTheLastOneBeforeALoss(t *testing.T) {
 			}
 
 			offered, loss := ChooseBackupToOffer(all)
-			if offered.ID != all[tt.want].ID || strings.Contains(loss, "public.customers") != tt.wantsLoss {
+			if offered.ID != all[tt.want].ID || strings.Contains(loss, "customers") != tt.wantsLoss {
 				t.Errorf("ChooseBackupToOffer = %s, %q; want %s, with a loss: %t", offered.ID, loss, all[tt.want].ID, tt.wantsLoss)
 			}
 			if _, loss := FindBackupBeforeLoss(all, all[0].ID); (loss != "") != tt.wantsLoss {
@@ -88,7 +88,7 @@ func TestResetOfSmallDatabaseIsALossDespiteItsMigrationHistory(t *testing.T) {
 		for i, rows := range []int64{0, 12} {
 			all[i].Contents.Tables = []Table{{Schema: "public", Name: "customers", Rows: rows}, {Schema: "public", Name: history, Rows: 1}}
 		}
-		if _, lost := findLoss(all); lost != "public.customers (0, and 12 before)" {
+		if _, lost := findLoss(all); lost != "customers (0, and 12 before)" {
 			t.Errorf("with %s, lost = %q, want the customers", history, lost)
 		}
 	}
@@ -98,7 +98,7 @@ func TestResetIsALossDespiteTheHistoryThatTheManifestNames(t *testing.T) {
 	const ofOlderVersion = `{"Tool": "golang-migrate", "Version": "4", "Dirty": false}`
 	const withTable = `{"Tool": "golang-migrate", "Version": "4", "Table": {"Schema": "public", "Name": "versions"}}`
 
-	for stored, want := range map[string]string{ofOlderVersion: "", withTable: "public.customers (0, and 12 before)"} {
+	for stored, want := range map[string]string{ofOlderVersion: "", withTable: "customers (0, and 12 before)"} {
 		all := nightlyBackups(2)
 		for i, rows := range []int64{0, 12} {
 			all[i].Contents.Tables = []Table{
@@ -128,7 +128,7 @@ func TestEmptySchemaPublicIsALossEvenIfOtherSchemasKeepRows(t *testing.T) {
 		after []Table
 		want  string
 	}{
-		"reset":              {buildTables(0, 0, 3), "public.customers (0, and 12 before), public.invoices (0, and 5 before)"},
+		"reset":              {buildTables(0, 0, 3), "customers (0, and 12 before), invoices (0, and 5 before)"},
 		"one small table":    {buildTables(12, 0, 3), ""},
 		"a queue is drained": {buildTables(12, 5, 0), ""},
 	} {

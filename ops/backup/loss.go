@@ -1,11 +1,11 @@
 package backup
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/loss"
 )
 
 // LossPrefix begins the description of a loss. The names of the tables follow.
@@ -15,33 +15,8 @@ const LossPrefix = "newer backups lack "
 // end of a month that the restore was incomplete, or that the deletion went too far.
 const EndedLossTTL = 35 * 24 * time.Hour
 
-// LostTable is a table that a newer backup lacks, or has with far fewer rows. Partitions count under their root.
-type LostTable struct {
-	Name       string // with its schema, without quotes
-	Rows       int64  // in the newer backup
-	RowsBefore int64
-	IsDropped  bool      `json:"Dropped,omitempty"`
-	FoundAt    time.Time `json:",omitzero"`
-	RestoredAt time.Time `json:",omitzero"`
-	// ApprovedAt is the start of the newer backup, if approved requests had deleted the rows by then.
-	ApprovedAt time.Time `json:",omitzero"`
-}
-
-func (l LostTable) isRestored() bool { return !l.RestoredAt.IsZero() }
-
-func (l LostTable) isApproved() bool { return !l.ApprovedAt.IsZero() && !l.isRestored() }
-
-func (l LostTable) hasEnded() bool { return l.isRestored() || l.isApproved() }
-
-func (l LostTable) describe() string {
-	if l.IsDropped {
-		return l.Name
-	}
-	return fmt.Sprintf("%s (%d, and %d before)", l.Name, l.Rows, l.RowsBefore)
-}
-
-func describeLostTables(tables []LostTable) string {
-	return joinSorted(ops.Map(tables, LostTable.describe))
+func describeLostTables(tables []loss.LostTable) string {
+	return joinSorted(ops.Map(tables, loss.LostTable.Describe))
 }
 
 // IsKeptForLoss reports whether the backup has data that newer ones lack, and that loss has not ended.
@@ -50,11 +25,11 @@ func (b Backup) IsKeptForLoss() bool {
 }
 
 // ListOpenLosses returns the tables for which the backup is kept. It is empty for a loss that 0.10 has recorded.
-func (b Backup) ListOpenLosses() []LostTable {
+func (b Backup) ListOpenLosses() []loss.LostTable {
 	if b.KeepReason == nil {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(b.KeepReason.LostTables), LostTable.hasEnded)
+	return ops.Filter(b.KeepReason.LostTables, loss.LostTable.IsOpen)
 }
 
 // DescribeLoss returns a part of a sentence. The backup must be kept for a loss.
@@ -76,7 +51,7 @@ func (b Backup) isKeptByPerson() bool {
 }
 
 // AddLosses returns the reason that also keeps the backup for these tables. isChanged is false if it does so already.
-func (b Backup) AddLosses(tables []LostTable, now time.Time) (reason KeepReason, isChanged bool) {
+func (b Backup) AddLosses(tables []loss.LostTable, now time.Time) (reason KeepReason, isChanged bool) {
 	if b.KeepReason != nil {
 		reason = *b.KeepReason
 		reason.LostTables = slices.Clone(reason.LostTables)
@@ -84,7 +59,7 @@ func (b Backup) AddLosses(tables []LostTable, now time.Time) (reason KeepReason,
 
 	open := b.ListOpenLosses()
 	for _, table := range tables {
-		isSameTable := func(known LostTable) bool { return known.Name == table.Name }
+		isSameTable := func(known loss.LostTable) bool { return known.Name == table.Name }
 		if slices.ContainsFunc(open, isSameTable) || b.explainsByApproval(table) {
 			continue
 		}
@@ -105,9 +80,9 @@ func (b Backup) AddLosses(tables []LostTable, now time.Time) (reason KeepReason,
 const byRestore = "restore"
 
 // MarkRestored returns the reason after a restore of some lost tables. The loss ends with the last of them.
-func (b Backup) MarkRestored(tables []LostTable, now time.Time) KeepReason {
+func (b Backup) MarkRestored(tables []loss.LostTable, now time.Time) KeepReason {
 	reason := *b.KeepReason
-	reason.LostTables = ops.Map(reason.LostTables, func(table LostTable) LostTable {
+	reason.LostTables = ops.Map(reason.LostTables, func(table loss.LostTable) loss.LostTable {
 		if slices.Contains(tables, table) {
 			table.RestoredAt = now.UTC()
 		}
@@ -126,6 +101,6 @@ func (b Backup) EndLoss(next KeepReason) KeepReason {
 	if b.isKeptByPerson() {
 		next = *b.KeepReason
 	}
-	next.LostTables = ops.Filter(b.KeepReason.LostTables, LostTable.hasEnded)
+	next.LostTables = slices.DeleteFunc(slices.Clone(b.KeepReason.LostTables), loss.LostTable.IsOpen)
 	return next
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/loss"
 )
 
 // Deletion is what an approved request has done to the numbers of rows.
@@ -16,19 +17,19 @@ type Deletion struct {
 // byDeletion is the value of KeepReason.By if approved requests have deleted all lost rows.
 const byDeletion = "deletion"
 
-func (b Backup) listApprovedLosses() []LostTable {
+func (b Backup) listApprovedLosses() []loss.LostTable {
 	if b.KeepReason == nil {
 		return nil
 	}
-	return ops.Filter(b.KeepReason.LostTables, LostTable.isApproved)
+	return ops.Filter(b.KeepReason.LostTables, loss.LostTable.IsApproved)
 }
 
 // PrecedesApprovedDeletion reports whether the backup is kept for rows that approved requests have deleted.
 func (b Backup) PrecedesApprovedDeletion() bool { return len(b.listApprovedLosses()) > 0 }
 
 // explainsByApproval is false if the table has shrunk much further since its approved deletion.
-func (b Backup) explainsByApproval(lost LostTable) bool {
-	return !lost.IsDropped && slices.ContainsFunc(b.listApprovedLosses(), func(approved LostTable) bool {
+func (b Backup) explainsByApproval(lost loss.LostTable) bool {
+	return !lost.IsDropped && slices.ContainsFunc(b.listApprovedLosses(), func(approved loss.LostTable) bool {
 		return approved.Name == lost.Name && !rowCount{rows: lost.Rows}.isMuchSmallerThan(approved.Rows)
 	})
 }
@@ -81,12 +82,12 @@ func ReplaceKeepReasons(backups []Backup, reasons map[ID]KeepReason) []Backup {
 // applyDeletions keeps the backup as long as after any other loss.
 func (b Backup) applyDeletions(backups []Backup, deletions []Deletion, now time.Time) (_ KeepReason, isChanged bool) {
 	reason := *b.KeepReason
-	reason.LostTables = ops.Map(reason.LostTables, func(table LostTable) LostTable {
+	reason.LostTables = ops.Map(reason.LostTables, func(table loss.LostTable) loss.LostTable {
 		newer, _ := ops.Find(backups, func(newer Backup) bool { return !newer.Started.After(table.FoundAt) })
-		if !table.hasEnded() && table.isExplainedBy(sumDeletedRows(deletions, table.Name, b.Started, newer.Started)) {
+		if table.IsOpen() && isExplainedBy(table, sumDeletedRows(deletions, table.Name, b.Started, newer.Started)) {
 			table.ApprovedAt = newer.Started
 		}
-		if table.isApproved() {
+		if table.IsApproved() {
 			table.RestoredAt = findReturn(deletions, table)
 		}
 		return table
@@ -105,29 +106,29 @@ func (b Backup) applyDeletions(backups []Backup, deletions []Deletion, now time.
 
 // isExplainedBy allows for the few rows that an application deletes meanwhile. A far larger deletion explains nothing,
 // because most of its rows were not in the backup.
-func (l LostTable) isExplainedBy(deleted int64) bool {
+func isExplainedBy(l loss.LostTable, deleted int64) bool {
 	missing := l.RowsBefore - l.Rows
 	unexplained := missing - deleted
-	return !l.IsDropped && unexplained < min(minRowDifference, deleted) && deleted <= 2*missing
+	return !l.IsDropped && unexplained < min(loss.MinRowDifference, deleted) && deleted <= 2*missing
 }
 
-func sumDeletedRows(deletions []Deletion, table string, from, to time.Time) (rows int64) {
+func sumDeletedRows(deletions []Deletion, table loss.TableName, from, to time.Time) (rows int64) {
 	for _, d := range deletions {
 		switch {
 		case d.At.Before(from) || d.At.After(to):
 		case d.Rows == nil:
 			rows = 0
 		default:
-			rows += d.Rows.Deleted[table]
+			rows += d.Rows.Deleted[string(table)]
 		}
 	}
 	return rows
 }
 
 // findReturn returns when rows of an approved deletion may have returned, or zero. After that, losing them is new.
-func findReturn(deletions []Deletion, table LostTable) time.Time {
+func findReturn(deletions []Deletion, table loss.LostTable) time.Time {
 	returned, _ := ops.Find(deletions, func(d Deletion) bool {
-		return d.At.After(table.ApprovedAt) && (d.Rows == nil || d.Rows.Deleted[table.Name] < 0)
+		return d.At.After(table.ApprovedAt) && (d.Rows == nil || d.Rows.Deleted[string(table.Name)] < 0)
 	})
 	return returned.At.UTC()
 }

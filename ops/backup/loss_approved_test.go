@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/loss"
 )
 
 // deleteAfter returns requests that follow a backup. Negative rows return, and 0 stands for a replaced database.
@@ -28,7 +29,7 @@ func checkLosses(all []Backup, deletions []Deletion) string {
 	}
 	copy(all, ReplaceKeepReasons(all, ApplyDeletions(all, deletions, now)))
 
-	var open []LostTable
+	var open []loss.LostTable
 	for _, b := range all {
 		open = append(open, b.ListOpenLosses()...)
 	}
@@ -36,7 +37,7 @@ func checkLosses(all []Backup, deletions []Deletion) string {
 }
 
 func TestApprovedDeletionsExplainOnlyTheirOwnRows(t *testing.T) {
-	const lostA = "public.a (400, and 1000 before)"
+	const lostA = "a (400, and 1000 before)"
 	for name, tt := range map[string]struct {
 		newest  string
 		deleted []int64
@@ -52,8 +53,8 @@ func TestApprovedDeletionsExplainOnlyTheirOwnRows(t *testing.T) {
 		"undone":              {"a=400 b=1000", []int64{600, -600}, lostA},
 		"database replaced":   {"a=400 b=1000", []int64{600, 0}, lostA},
 		"mostly unsaved rows": {"a=400 b=1000", []int64{5000}, lostA},
-		"another table":       {"a=400 b=400", []int64{600}, "public.b (400, and 1000 before)"},
-		"dropped":             {"b=1000", []int64{1000}, "public.a"},
+		"another table":       {"a=400 b=400", []int64{600}, "b (400, and 1000 before)"},
+		"dropped":             {"b=1000", []int64{1000}, "a"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			all := newBackupsWithTables(t, tt.newest, "a=1000 b=1000")
@@ -77,11 +78,11 @@ func TestNightAfterAnApprovedDeletion(t *testing.T) {
 		want   string
 	}{
 		"nothing happens":       {"a=390", nil, ""},
-		"a further loss":        {"a=100", nil, "public.a (100, and 400 before)"},
+		"a further loss":        {"a=100", nil, "a (100, and 400 before)"},
 		"a further request":     {"a=100", []int64{300}, ""},
 		"undone":                {"a=1000", []int64{-600}, ""},
 		"partly undone":         {"a=500", []int64{-100}, ""},
-		"undone and then lost":  {"a=400", []int64{-600}, "public.a (400, and 1000 before)"},
+		"undone and then lost":  {"a=400", []int64{-600}, "a (400, and 1000 before)"},
 		"undone and done again": {"a=400", []int64{-600, 600}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -202,14 +202,14 @@ func (r *randomTeam) answer() {
 	r.log("answer, regular: %t", isRegular)
 
 	expected := r.backups[0].Expected
-	expected.Accept(r.backups[0], r.now)
+	expected.AcceptBackup(r.backups[0].Started, r.now)
 	for i, b := range r.backups {
 		if !b.IsKeptForLoss() {
 			continue
 		}
 
 		for _, shown := range b.ListOpenLosses() {
-			table := strings.TrimPrefix(shown.Name, "public.")
+			table := shown.Name.Short()
 			r.isRegular[table] = r.isRegular[table] || isRegular
 			r.unanswered = slices.DeleteFunc(r.unanswered, func(lost unansweredLoss) bool {
 				return lost.backup == b.ID && lost.table == table

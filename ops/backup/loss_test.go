@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/loss"
 )
 
 // findLoss returns the newest backup for which the first one shows a loss, and names its tables.
@@ -40,12 +41,14 @@ func newBackupsWithTables(t *testing.T, nights ...string) []Backup {
 
 func TestLossIsFoundInTheLastBackupWithItsRows(t *testing.T) {
 	const threeMonths = "e/e_1=500 e/e_2=500 e/e_3=500"
-	shrinking := func(name string) []ShrinkingTable { return []ShrinkingTable{{Name: "public." + name}} }
-	dropped := []ShrinkingTable{{Name: "public.log_1", IsDropped: true}}
+	shrinking := func(name string) []loss.ShrinkingTable {
+		return []loss.ShrinkingTable{{Name: loss.TableName("public." + name)}}
+	}
+	dropped := []loss.ShrinkingTable{{Name: "public.log_1", IsDropped: true}}
 
 	for name, tt := range map[string]struct {
 		nights    []string
-		shrinking []ShrinkingTable
+		shrinking []loss.ShrinkingTable
 		wantIndex int
 		want      string
 	}{
@@ -58,29 +61,29 @@ func TestLossIsFoundInTheLastBackupWithItsRows(t *testing.T) {
 		"a table becomes partitioned": {nights: []string{threeMonths, "e=1500"}},
 		"most partitions are dropped": {
 			nights: []string{"e/e_3=500 e/e_4=0 e/e_5=0", threeMonths}, wantIndex: 1,
-			want: "public.e (500, and 1500 before)",
+			want: "e (500, and 1500 before)",
 		},
 		"a similar name is no partition": {
-			nights: []string{"orders_2026=5", "orders_2025=900"}, wantIndex: 1, want: "public.orders_2025",
+			nights: []string{"orders_2026=5", "orders_2025=900"}, wantIndex: 1, want: "orders_2025",
 		},
 		"a deletion over three nights": {
 			nights: []string{"orders=640", "orders=800", "orders=1000", "orders=1000"}, wantIndex: 2,
-			want: "public.orders (640, and 1000 before)",
+			want: "orders (640, and 1000 before)",
 		},
 		"a table shrinks regularly": {
 			nights: []string{"log=0 orders=900", "log=900 orders=900"}, shrinking: shrinking("log"),
 		},
 		"another table shrinks with it": {
 			nights: []string{"log=0 orders=100", "log=900 orders=900"}, shrinking: shrinking("log"), wantIndex: 1,
-			want: "public.orders (100, and 900 before)",
+			want: "orders (100, and 900 before)",
 		},
 		"it is dropped": {
 			nights: []string{"orders=900", "log=900 orders=900"}, shrinking: shrinking("log"), wantIndex: 1,
-			want: "public.log",
+			want: "log",
 		},
 		"the database is wiped": {
 			nights: []string{"log=0", "log=900"}, shrinking: shrinking("log"), wantIndex: 1,
-			want: "public.log (0, and 900 before)",
+			want: "log (0, and 900 before)",
 		},
 		"such tables are dropped regularly": {
 			nights: []string{"log_3=9 orders=900", "log_2=900 orders=900"}, shrinking: dropped,
@@ -125,7 +128,7 @@ func TestSizeIsNotUnusualIfATableShrinksRegularly(t *testing.T) {
 	for night, wantsAnomaly := range map[string]bool{"log=0 orders=900": false, full: true} {
 		all := newBackupsWithTables(t, night, full, full, full)
 		all[0].Archive.Size = 10 << 20
-		all[0].Expected.Shrinking = []ShrinkingTable{{Name: "public.log"}}
+		all[0].Expected.Shrinking = []loss.ShrinkingTable{{Name: "public.log"}}
 
 		if got := DescribeAnomalies(all[0], all[1:]); (len(got) > 0) != wantsAnomaly {
 			t.Errorf("%s: anomalies = %q, want some: %t", night, got, wantsAnomaly)
@@ -141,9 +144,9 @@ func TestIntendedChangeBecomesUsualAndHidesNoLaterLoss(t *testing.T) {
 	}{
 		"at once":        {},
 		"the next night": {later: []string{"orders=510"}},
-		"a later loss":   {later: []string{"orders=100"}, want: "public.orders (100, and 500 before)"},
+		"a later loss":   {later: []string{"orders=100"}, want: "orders (100, and 500 before)"},
 		"the accepted backup is damaged": {
-			later: []string{"orders=100"}, isAcceptedFailed: true, want: "public.orders (100, and 1000 before)",
+			later: []string{"orders=100"}, isAcceptedFailed: true, want: "orders (100, and 1000 before)",
 		},
 	} {
 		all := newBackupsWithTables(t, append(tt.later, "orders=500", "orders=1000", "orders=1000", "orders=1000")...)
@@ -152,7 +155,7 @@ func TestIntendedChangeBecomesUsualAndHidesNoLaterLoss(t *testing.T) {
 		if tt.isAcceptedFailed {
 			markFailed(accepted)
 		}
-		all[0].Expected.Accept(*accepted, all[0].Finished)
+		all[0].Expected.AcceptBackup(accepted.Started, all[0].Finished)
 
 		_, lost := findLoss(all)
 		if anomalies := DescribeAnomalies(all[0], all[1:]); lost != tt.want || (len(anomalies) > 0) != (lost != "") {
@@ -163,7 +166,7 @@ func TestIntendedChangeBecomesUsualAndHidesNoLaterLoss(t *testing.T) {
 
 func TestBackupFromTheFutureDoesNotTurnOffTheComparison(t *testing.T) {
 	var expected ExpectedChanges
-	expected.Accept(newBackup(noon.AddDate(1, 0, 0)), noon)
+	expected.AcceptBackup(noon.AddDate(1, 0, 0), noon)
 
 	if !expected.AcceptedAt.Equal(noon) {
 		t.Errorf("AcceptedAt = %v, want %v", expected.AcceptedAt, noon)
@@ -171,10 +174,10 @@ func TestBackupFromTheFutureDoesNotTurnOffTheComparison(t *testing.T) {
 }
 
 func TestLossThatFollowsARestoreIsFoundAgain(t *testing.T) {
-	for rows, want := range map[string]string{"orders=1000": "", "orders=500": "public.orders (500, and 1000 before)"} {
+	for rows, want := range map[string]string{"orders=1000": "", "orders=500": "orders (500, and 1000 before)"} {
 		all := newBackupsWithTables(t, rows, "orders=500", "orders=500", "orders=500", "orders=1000")
-		restored := LostTable{Name: "public.orders", Rows: 500, RowsBefore: 1000, RestoredAt: all[1].Finished}
-		all[4].KeepReason = &KeepReason{By: byRestore, Until: noon.Add(EndedLossTTL), LostTables: []LostTable{restored}}
+		restored := loss.LostTable{Name: "public.orders", Rows: 500, RowsBefore: 1000, RestoredAt: all[1].Finished}
+		all[4].KeepReason = &KeepReason{By: byRestore, Until: noon.Add(EndedLossTTL), LostTables: []loss.LostTable{restored}}
 
 		if anomalies := DescribeAnomalies(all[1], all[2:]); len(anomalies) > 0 {
 			t.Errorf("the backup from before the restore is unusual: %q", anomalies)
@@ -198,10 +201,10 @@ func TestLossEndsWithItsLastTableAndItsBackupStays35Days(t *testing.T) {
 			return RetentionRules{Last: 1}.DecideRetention(all, noon.Add(age), time.UTC)[2].Stays
 		}
 
-		reason, _ := kept.AddLosses([]LostTable{{Name: "public.a"}, {Name: "public.b"}}, noon)
+		reason, _ := kept.AddLosses([]loss.LostTable{{Name: "public.a"}, {Name: "public.b"}}, noon)
 		kept.KeepReason = &reason
 		kept.KeepReason = new(kept.MarkRestored(kept.ListOpenLosses()[:1], noon))
-		if !kept.IsKeptForLoss() || strings.Contains(kept.DescribeLoss(), "public.a") || !staysAfter(2*EndedLossTTL) {
+		if !kept.IsKeptForLoss() || strings.Contains(kept.DescribeLoss(), "a (") || !staysAfter(2*EndedLossTTL) {
 			t.Errorf("after one table: %+v, want a loss of the other one", kept.KeepReason)
 		}
 

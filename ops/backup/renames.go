@@ -1,11 +1,17 @@
 package backup
 
-import "cmp"
+import (
+	"cmp"
 
-// renames has the new names of tables by their old ones, both with their schemas. A partition stands for its root.
-type renames map[string]string
+	"github.com/dbbot/dbbot/ops/loss"
+)
 
-func (t Table) countedName() string { return cmp.Or(t.PartitionOf, t.qualifiedName()) }
+// renames has the new names of tables by their old ones. A partition stands for its root.
+type renames map[loss.TableName]loss.TableName
+
+func (t Table) countedName() loss.TableName {
+	return cmp.Or(loss.TableName(t.PartitionOf), t.tableName())
+}
 
 // findRenames returns the tables of b that a newer backup has under other names. OIDs identify a table only within one
 // database of one server.
@@ -14,7 +20,7 @@ func (b Backup) findRenames(newer Backup) renames {
 		return nil
 	}
 
-	namesByOID := map[uint32]string{}
+	namesByOID := map[uint32]loss.TableName{}
 	for _, t := range newer.Contents.Tables {
 		namesByOID[t.SourceOID] = t.countedName()
 	}
@@ -30,8 +36,8 @@ func (b Backup) findRenames(newer Backup) renames {
 	return found
 }
 
-func (b Backup) collectCountedNames() map[string]bool {
-	names := map[string]bool{}
+func (b Backup) collectCountedNames() map[loss.TableName]bool {
+	names := map[loss.TableName]bool{}
 	for _, t := range b.Contents.Tables {
 		names[t.countedName()] = true
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/loss"
 )
 
 var firstNight = time.Date(2026, 12, 1, 3, 0, 0, 0, time.UTC)
@@ -39,13 +40,13 @@ func TestRenamedTableIsComparedUnderItsNewName(t *testing.T) {
 	}{
 		"renamed":         {[]string{"notes 7 600", "memos 7 601"}, ""},
 		"renamed twice":   {[]string{"notes 7 600", "notes 7 600", "memos 7 600", "texts 7 600"}, ""},
-		"and emptied":     {[]string{"notes 7 600", "memos 7 3"}, "public.memos (3, and 600 before)"},
-		"and one dropped": {[]string{"notes 7 600, tags 8 50", "memos 7 600"}, "public.tags"},
-		"replaced":        {[]string{"notes 7 600", "memos 9 600"}, "public.notes"},
-		"name reused":     {[]string{"notes 7 600", "old 7 600, notes 9 1"}, "public.notes (1, and 600 before)"},
+		"and emptied":     {[]string{"notes 7 600", "memos 7 3"}, "memos (3, and 600 before)"},
+		"and one dropped": {[]string{"notes 7 600, tags 8 50", "memos 7 600"}, "tags"},
+		"replaced":        {[]string{"notes 7 600", "memos 9 600"}, "notes"},
+		"name reused":     {[]string{"notes 7 600", "old 7 600, notes 9 1"}, "notes (1, and 600 before)"},
 		"renamed root":    {[]string{"p1 7 600 public.logs", "p1 7 600 public.events"}, ""},
 		"older manifests": {[]string{"notes 0 600", "notes 0 600", "notes 7 600", "memos 7 600"}, ""},
-		"no OIDs at all":  {[]string{"notes 0 600", "memos 0 600"}, "public.notes"},
+		"no OIDs at all":  {[]string{"notes 0 600", "memos 0 600"}, "notes"},
 	} {
 		if got := describeLossesOfNewest(newBackupsWithOIDs(tt.nights...)); got != tt.want {
 			t.Errorf("%s: losses = %q, want %q", name, got, tt.want)
@@ -57,7 +58,7 @@ func TestOIDsOfAnotherServerShowNoRename(t *testing.T) {
 	backups := newBackupsWithOIDs("notes 7 600", "memos 7 600")
 	backups[0].Server.SystemID = "other"
 
-	if got := describeLossesOfNewest(backups); got != "public.notes" {
+	if got := describeLossesOfNewest(backups); got != "notes" {
 		t.Errorf("losses = %q, want notes", got)
 	}
 }
@@ -79,7 +80,7 @@ func TestBackupShortlyBeforeAWipeCountsAsGood(t *testing.T) {
 			backups[1].KeepReason = &KeepReason{By: ops.DbbotUser}
 		}
 
-		if got := FindLastTimeWithRows(backups, goodAt, []string{"public.notes"}); !got.Equal(tt.want) {
+		if got := FindLastTimeWithRows(backups, goodAt, []loss.TableName{"public.notes"}); !got.Equal(tt.want) {
 			t.Errorf("%+v: time = %v", tt, got)
 		}
 	}

@@ -6,16 +6,11 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/ops/catalog/ownership"
-)
-
-// These limits define a table with far fewer rows. The minimum difference prevents warnings about small tables.
-const (
-	minRowRatio      = 0.7
-	minRowDifference = 100
+	"github.com/dbbot/dbbot/ops/loss"
 )
 
 // rowCounts has the tables of a backup by their names with schema. Partitions count under their root.
-type rowCounts map[string]rowCount
+type rowCounts map[loss.TableName]rowCount
 
 type rowCount struct {
 	rows      int64
@@ -27,18 +22,20 @@ type rowCount struct {
 func (r rowCount) mayHaveRows() bool { return r.rows > 0 || r.isUnknown }
 
 func (r rowCount) isMuchSmallerThan(earlier int64) bool {
-	isNotable := earlier-r.rows >= minRowDifference || r.isReset
-	return !r.isUnknown && !r.isOmitted && isNotable && float64(r.rows) < minRowRatio*float64(earlier)
+	isNotable := earlier-r.rows >= loss.MinRowDifference || r.isReset
+	return !r.isUnknown && !r.isOmitted && isNotable && float64(r.rows) < loss.MinRowRatio*float64(earlier)
 }
 
 // compare returns the loss of a table that had some rows earlier.
-func (r rowCounts) compare(name string, earlier int64) (_ LostTable, isLost bool) {
+func (r rowCounts) compare(name loss.TableName, earlier int64) (_ loss.LostTable, isLost bool) {
 	now, exists := r[name]
-	lost := LostTable{Name: name, Rows: now.rows, RowsBefore: earlier, IsDropped: !exists}
+	lost := loss.LostTable{Name: name, Rows: now.rows, RowsBefore: earlier, IsDropped: !exists}
 	return lost, !exists || now.isMuchSmallerThan(earlier)
 }
 
 func (t Table) qualifiedName() string { return t.Schema + "." + t.Name }
+
+func (t Table) tableName() loss.TableName { return loss.TableName(t.qualifiedName()) }
 
 // countRows sums the tables of b, without the omitted ones. Manifests of 0.10 and older name no roots, so their
 // partitions get those of the similar names in a newer backup. If that leaves out the rows of some partitions of a
@@ -48,7 +45,7 @@ func (b Backup) countRows(newer Backup, omitted map[string]bool) rowCounts {
 	if !b.Contents.HasRoots {
 		for _, t := range newer.Contents.Tables {
 			if t.PartitionOf != "" {
-				rootsByPattern[removeDigits(t.qualifiedName())] = t.PartitionOf
+				rootsByPattern[t.tableName().WithoutDigits()] = t.PartitionOf
 			}
 		}
 	}
@@ -67,7 +64,7 @@ func (b Backup) countRows(newer Backup, omitted map[string]bool) rowCounts {
 			continue
 		}
 
-		name := cmp.Or(t.PartitionOf, rootsByPattern[removeDigits(t.qualifiedName())], t.qualifiedName())
+		name := loss.TableName(cmp.Or(t.PartitionOf, rootsByPattern[t.tableName().WithoutDigits()], t.qualifiedName()))
 		count, hasOtherPartitions := counts[name]
 		count.isOmitted = b.WithoutRows.Includes(t.qualifiedName()) && (count.isOmitted || !hasOtherPartitions)
 		if !newer.WithoutRows.Includes(t.qualifiedName()) {
@@ -94,16 +91,16 @@ func (b Backup) tablesAndLargeObjects() []Table {
 }
 
 // ListLossesSince returns the tables of an older backup that b lacks, or has with far fewer rows.
-func (b Backup) ListLossesSince(older Backup) []LostTable {
+func (b Backup) ListLossesSince(older Backup) []loss.LostTable {
 	earlier := older.findRenames(b).applyTo(older.countRows(b, nil))
 	return listLostTables(b.countRows(b, nil), []rowCounts{earlier})
 }
 
 // listLostTables compares with the median of each table that more than half of the earlier backups have. Dropping a
 // table that has no rows in any of them loses nothing. A backup that leaves out a table's rows has no say about it.
-func listLostTables(now rowCounts, earlier []rowCounts) (lost []LostTable) {
-	countsByName := map[string][]rowCount{}
-	omissionsByName := map[string]int{}
+func listLostTables(now rowCounts, earlier []rowCounts) (lost []loss.LostTable) {
+	countsByName := map[loss.TableName][]rowCount{}
+	omissionsByName := map[loss.TableName]int{}
 	for _, counts := range earlier {
 		for name, count := range counts {
 			if count.isOmitted {
@@ -126,6 +123,6 @@ func listLostTables(now rowCounts, earlier []rowCounts) (lost []LostTable) {
 		}
 	}
 
-	slices.SortFunc(lost, func(x, y LostTable) int { return cmp.Compare(x.Name, y.Name) })
+	slices.SortFunc(lost, func(x, y loss.LostTable) int { return cmp.Compare(x.Name, y.Name) })
 	return lost
 }

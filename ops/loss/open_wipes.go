@@ -60,7 +60,7 @@ func (c Contents) omitStillEmptyTables(tables []Table) []Table {
 	lost := c.listLostTables()
 	return ops.Filter(tables, func(table Table) bool {
 		return !slices.ContainsFunc(lost, func(l Table) bool {
-			isSame := l.OID == table.OID || l.Name == table.Name
+			isSame := l.OID == table.OID || l.SQLName == table.SQLName
 			return isSame && l.isNearlyEmptyWith(table.Rows)
 		})
 	})

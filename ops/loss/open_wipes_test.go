@@ -14,7 +14,7 @@ import (
 // formatWipes returns a text like "table1 table2, history".
 func formatWipes(contents Contents) string {
 	return strings.Join(ops.Map(contents.ListWipes(), func(wipe Wipe) string {
-		names := ops.Map(wipe.Tables, func(table Table) string { return table.Name })
+		names := ops.Map(wipe.Tables, func(table Table) string { return table.SQLName })
 		if wipe.HasLostHistory {
 			names = append(names, "history")
 		}

@@ -20,7 +20,7 @@ const (
 // Estimate is what the statistics say about a table.
 type Estimate struct {
 	OID      int64  `json:"oid"`
-	Name     string `json:"name"` // quoted for SQL
+	SQLName  string `json:"name"`
 	Rows     int64  `json:"rows"`
 	Inserted int64  `json:"inserted"`
 	Revision string `json:"revision"` // changes with each DELETE and TRUNCATE
@@ -33,13 +33,16 @@ func (e Estimate) isWorthWatching() bool {
 
 // Table is a large table at the last check that found its rows.
 type Table struct {
-	OID    int64     `json:"oid"`
-	Name   string    `json:"name"`
-	Rows   int64     `json:"rows"`
-	GoodAt time.Time `json:"good_at"`
+	OID     int64     `json:"oid"`
+	SQLName string    `json:"name"`
+	Rows    int64     `json:"rows"`
+	GoodAt  time.Time `json:"good_at"`
 
 	CountedRevision string `json:"counted_revision,omitempty"` // at which a count has disproved the statistics
 }
+
+// Name returns the name under which backups and requests know the table.
+func (t Table) Name() TableName { return ParseTableName(t.SQLName) }
 
 type RowsByOID map[int64]int64
 
@@ -50,7 +53,7 @@ func (t Table) countLimit() int64 { return min(t.Rows*maxLeftPercent/100, maxLef
 
 // findEstimate also finds a table that was created again, or renamed.
 func (r Reading) findEstimate(table Table) (_ Estimate, exists bool) {
-	if estimate, exists := ops.Find(r.Estimates, func(e Estimate) bool { return e.Name == table.Name }); exists {
+	if estimate, exists := ops.Find(r.Estimates, func(e Estimate) bool { return e.SQLName == table.SQLName }); exists {
 		return estimate, true
 	}
 
@@ -102,7 +105,7 @@ func (r Reading) updateTables(watched []Table) (next []Table) {
 
 	for _, estimate := range r.Estimates {
 		if estimate.isWorthWatching() && !isKept[estimate.OID] {
-			next = append(next, Table{OID: estimate.OID, Name: estimate.Name, Rows: estimate.Rows, GoodAt: r.At})
+			next = append(next, Table{OID: estimate.OID, SQLName: estimate.SQLName, Rows: estimate.Rows, GoodAt: r.At})
 		}
 	}
 

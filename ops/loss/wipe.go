@@ -8,7 +8,6 @@ package loss
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
@@ -163,7 +162,7 @@ func (c Contents) wasDeletedByRequests(now Reading, table Table) bool {
 	for _, balance := range now.Deleted {
 		deleted += balance.MaybeDeleted
 		for name, rows := range balance.Deleted {
-			hasName := func(t Table) bool { return strings.ReplaceAll(t.Name, `"`, "") == name }
+			hasName := func(t Table) bool { return t.Name() == TableName(name) }
 			if hasName(table) || !slices.ContainsFunc(c.Tables, hasName) {
 				deleted += rows
 			}

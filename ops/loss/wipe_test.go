@@ -17,7 +17,7 @@ func newReading(rows ...int64) Reading {
 	now := Reading{Counts: RowsByOID{}}.withVersions("1", "2")
 	for i, count := range rows {
 		oid := int64(i + 1)
-		estimate := Estimate{OID: oid, Name: fmt.Sprint("table", oid), Rows: count, Revision: fmt.Sprint(count)}
+		estimate := Estimate{OID: oid, SQLName: fmt.Sprint("table", oid), Rows: count, Revision: fmt.Sprint(count)}
 		now.Estimates = append(now.Estimates, estimate)
 		now.Counts[oid] = count
 	}

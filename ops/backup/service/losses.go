@@ -7,6 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/loss"
 )
 
 // keepBackupsWithLostRows protects the last backups with tables or rows that the newest backup suddenly lacks. Later
@@ -73,7 +74,7 @@ func (s storeCatalogue) releaseExpiredBackups(ctx context.Context, backups []bac
 
 // RecordRestoredTables asks about each lost table whether its rows are back. A loss ends with its last table.
 func (s *Service) RecordRestoredTables(
-	ctx context.Context, database string, isRestored func(kept backup.ID, table backup.LostTable) bool,
+	ctx context.Context, database string, isRestored func(kept backup.ID, table loss.LostTable) bool,
 ) error {
 	_, o, err := s.openStore(ctx, database)
 	if err != nil {
@@ -85,7 +86,7 @@ func (s *Service) RecordRestoredTables(
 	}
 
 	for _, b := range backups {
-		restored := ops.Filter(b.ListOpenLosses(), func(table backup.LostTable) bool { return isRestored(b.ID, table) })
+		restored := ops.Filter(b.ListOpenLosses(), func(table loss.LostTable) bool { return isRestored(b.ID, table) })
 		if len(restored) == 0 {
 			continue
 		}
@@ -132,7 +133,7 @@ func (s *Service) AcceptChange(ctx context.Context, change IntendedChange) error
 	now := time.Now()
 	kept := ops.Filter(backups[position+1:], backup.Backup.IsKeptForLoss)
 	err = o.UpdateExpectedChanges(ctx, change.Database, func(expected *backup.ExpectedChanges) {
-		expected.Accept(backups[position], now)
+		expected.AcceptBackup(backups[position].Started, now)
 		if change.IsRegular {
 			for _, b := range kept {
 				expected.AddShrinking(b.ListOpenLosses(), change.By, now)
@@ -156,7 +157,7 @@ func (s *Service) AcceptChange(ctx context.Context, change IntendedChange) error
 }
 
 // WatchTable makes it a loss again if a table shrinks.
-func (s *Service) WatchTable(ctx context.Context, database, table string) error {
+func (s *Service) WatchTable(ctx context.Context, database string, table loss.TableName) error {
 	return s.withStore(ctx, database, func(o storeCatalogue) error {
 		return o.UpdateExpectedChanges(ctx, database, func(e *backup.ExpectedChanges) { e.RemoveShrinking(table) })
 	})
@@ -175,7 +176,7 @@ func (s *Service) StopKeeping(ctx context.Context, database string, id backup.ID
 
 	released, _ := ops.Find(backups, func(b backup.Backup) bool { return b.ID == id })
 	if released.IsKeptForLoss() || released.PrecedesApprovedDeletion() {
-		accept := func(expected *backup.ExpectedChanges) { expected.Accept(backups[0], time.Now()) }
+		accept := func(expected *backup.ExpectedChanges) { expected.AcceptBackup(backups[0].Started, time.Now()) }
 		if err := o.UpdateExpectedChanges(ctx, database, accept); err != nil {
 			return err
 		}

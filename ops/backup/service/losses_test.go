@@ -8,6 +8,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/loss"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -69,7 +70,7 @@ func (l lossFixture) expectState(id backup.ID, want string) {
 	}
 }
 
-const lostOrders = "public.orders (0, and 20 before)"
+const lostOrders = "orders (0, and 20 before)"
 
 func TestNewRowsDoNotEndALossButARestoreDoes(t *testing.T) {
 	f := newLossFixture(t)
@@ -127,7 +128,7 @@ func TestAnswerEndsOnlyTheLossesOfItsAlarm(t *testing.T) {
 
 	testkit.FailOnError(t, f.AcceptChange(t.Context(), IntendedChange{Database: "orders", Newest: second, By: "U0LEE"}))
 	f.expectState(first, "kept")
-	f.expectState(second, "public.tags")
+	f.expectState(second, "tags")
 }
 
 func TestPartitionedTableShrinksRegularlyUntilThatIsTakenBack(t *testing.T) {
@@ -145,7 +146,7 @@ func TestPartitionedTableShrinksRegularlyUntilThatIsTakenBack(t *testing.T) {
 	f.expectState(full, "deleted")
 
 	newest := f.backUpAfter(purge)
-	f.expectState(second, "public.events (300, and 900 before)")
+	f.expectState(second, "events (300, and 900 before)")
 	answer := IntendedChange{Database: "orders", Newest: newest, By: "U0LEE", IsRegular: true, MayRelease: true}
 	testkit.FailOnError(t, f.AcceptChange(t.Context(), answer))
 	f.expectState(second, "35 days")
@@ -157,7 +158,7 @@ func TestPartitionedTableShrinksRegularlyUntilThatIsTakenBack(t *testing.T) {
 	testkit.FailOnError(t, f.WatchTable(t.Context(), "orders", "public.events"))
 	refilled = f.backUpAfter(fill)
 	f.backUpAfter(purge)
-	f.expectState(refilled, "public.events (900, and 1500 before)")
+	f.expectState(refilled, "events (900, and 1500 before)")
 }
 
 func TestLossOfAnOlderVersionEndsWithARestoreOfItsTables(t *testing.T) {
@@ -167,7 +168,7 @@ func TestLossOfAnOlderVersionEndsWithARestoreOfItsTables(t *testing.T) {
 	older := backup.KeepReason{At: time.Now(), By: ops.DbbotUser, Why: backup.LossPrefix + lostOrders}
 	testkit.FailOnError(t, f.Keep(t.Context(), "orders", full, older))
 
-	isOrders := func(_ backup.ID, table backup.LostTable) bool { return table.Name == "public.orders" }
+	isOrders := func(_ backup.ID, table loss.LostTable) bool { return table.Name == "public.orders" }
 	testkit.FailOnError(t, f.RecordRestoredTables(t.Context(), "orders", isOrders))
 	f.expectState(full, "35 days")
 }

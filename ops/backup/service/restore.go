@@ -21,6 +21,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/restore/preflight"
 	"github.com/dbbot/dbbot/ops/backup/restore/restorer"
 	"github.com/dbbot/dbbot/ops/backup/roles"
+	"github.com/dbbot/dbbot/ops/loss"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
@@ -94,7 +95,7 @@ func (s *Service) Restore(
 
 	// With a name, the destination may be any database. If the store fails, the loss only stays open.
 	if err == nil && destination.Name == "" && !leased.Backup.FailedVerification() {
-		_ = s.RecordRestoredTables(ctx, database, func(kept backup.ID, _ backup.LostTable) bool { return kept == id })
+		_ = s.RecordRestoredTables(ctx, database, func(kept backup.ID, _ loss.LostTable) bool { return kept == id })
 	}
 	return report, err
 }

@@ -1,0 +1,22 @@
+package loss
+
+import (
+	"strings"
+	"unicode"
+)
+
+// TableName is the name of a table with its schema and without quotes, as stores and requests have it: public.Order.
+type TableName string
+
+var quoteRemover = strings.NewReplacer(`""`, `"`, `"`, "")
+
+// ParseTableName takes a name that PostgreSQL has quoted for SQL: public."Order".
+func ParseTableName(quoted string) TableName { return TableName(quoteRemover.Replace(quoted)) }
+
+// Short returns the name as people know it: Order.
+func (n TableName) Short() string { return strings.TrimPrefix(string(n), "public.") }
+
+// WithoutDigits returns what the names of tables for different periods usually have in common.
+func (n TableName) WithoutDigits() string {
+	return strings.Join(strings.FieldsFunc(string(n), unicode.IsDigit), "")
+}
