@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 
-	"github.com/dbbot/dbbot/commands/losses"
 	"github.com/dbbot/dbbot/ops/backup"
 )
 
@@ -17,7 +16,7 @@ func (bc *backupCheck) endApprovedLosses(ctx context.Context) error {
 		return nil
 	}
 
-	deletions, err := losses.ReadDeletions(ctx, bc.stateDB, bc.Target.Database, recent[len(recent)-1].Started)
+	deletions, err := bc.clock.Losses.ReadChanges(ctx, bc.Target.Database, recent[len(recent)-1].Started)
 	if err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/loss"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
@@ -154,6 +155,10 @@ func (fakeTools) ResumableRewindProviders() map[string]restorepoint.ResumableSer
 func (fakeTools) DropExpiredUndoTables(context.Context, string, time.Time) error { return nil }
 
 func (fakeTools) RepairUndoTables(context.Context, string) (int, error) { return 0, nil }
+
+func (fakeTools) ReadChanges(context.Context, string, time.Time) (loss.Changes, error) {
+	return nil, nil
+}
 
 func (fakeTools) CheckLosses(context.Context, postgres.Status, bool) (losses.Result, error) {
 	return losses.Result{}, nil

@@ -25,31 +25,42 @@ var startedStates = []approval.State{
 // maxListedRequests is the most that the store returns. Rows that older requests have deleted raise an alarm.
 const maxListedRequests = 200
 
-// readApproved says what the requests that have run since a time have deleted, and what those that did not count their
-// rows can have removed.
-func (t Tools) readApproved(
-	ctx context.Context, database string, since time.Time,
-) (all loss.Approved, deleted []ops.RowBalance, _ error) {
+// ReadChanges returns what the requests that have run since a time have done to the data.
+func (t Tools) ReadChanges(ctx context.Context, database string, since time.Time) (changes loss.Changes, _ error) {
 	filter := approval.Filter{Databases: []string{database}, States: startedStates, Limit: maxListedRequests}
 	recent, err := t.Requests.ListRequests(ctx, filter)
 	if err != nil {
-		return all, nil, err
+		return nil, err
 	}
 
 	for _, r := range recent {
-		if r.State != approval.Running && !r.EndedAt.After(since) {
+		change := loss.Change{At: r.EndedAt}
+		if r.State == approval.Running {
+			change.At = time.Now()
+		} else if !r.EndedAt.After(since) {
 			continue
 		}
 
-		approved := t.judgeRequest(ctx, r)
-		if balance := requests.ReadResult(r).Rows; approved.Rows && balance != nil {
-			approved.Rows = false
-			deleted = append(deleted, *balance)
+		change.MayRemove = t.judgeRequest(ctx, r)
+		if counted := requests.ReadResult(r).Rows; counted != nil {
+			change.Counted.Deleted = counted.Deleted
+			if change.MayRemove.Rows {
+				change.Counted.MaybeDeleted = counted.MaybeDeleted
+			}
+			change.MayRemove.Rows = false
+		} else if r.State == approval.Succeeded || r.State == approval.Interrupted {
+			change.MayReturnRows = slices.Contains(returningCommands, r.Command)
 		}
-		all = all.Add(approved)
+		changes = append(changes, change)
 	}
 
-	return all, deleted, nil
+	slices.SortFunc(changes, func(a, b loss.Change) int { return a.At.Compare(b.At) })
+	return changes, nil
+}
+
+var returningCommands = []string{
+	command.RestoreOverInfo.Path, command.RestoreUndoInfo.Path, command.RewindLiveInfo.Path,
+	command.RestoreRowsInfo.Path, command.UndoInfo.Path, command.MigrateDownInfo.Path,
 }
 
 func (t Tools) judgeRequest(ctx context.Context, r approval.Request) loss.Approved {

@@ -43,12 +43,12 @@ func TestOnlyRequestsWithoutCountedRowsExplainAnyTable(t *testing.T) {
 	since := time.Unix(1000, 0)
 
 	for name, test := range map[string]struct {
-		result       *ops.RequestResult
-		endedAt      time.Time
-		explainsAny  bool
-		balanceCount int
+		result      *ops.RequestResult
+		endedAt     time.Time
+		explainsAny bool
+		deletedRows int64
 	}{
-		"counted":          {counted, since.Add(time.Second), false, 1},
+		"counted":          {counted, since.Add(time.Second), false, 7},
 		"by an older one":  {nil, since.Add(time.Second), true, 0},
 		"before the check": {counted, since.Add(-time.Second), false, 0},
 	} {
@@ -57,10 +57,15 @@ func TestOnlyRequestsWithoutCountedRowsExplainAnyTable(t *testing.T) {
 		request.Target.Database = "shop"
 		tools := Tools{Requests: &commandtest.FakeRequestStore{Requests: []approval.Request{request}}}
 
-		approved, deleted, err := tools.readApproved(t.Context(), "shop", since)
+		changes, err := tools.ReadChanges(t.Context(), "shop", since)
 		testkit.FailOnError(t, err)
-		if approved.Rows != test.explainsAny || len(deleted) != test.balanceCount {
-			t.Errorf("%s: got %+v and %+v, want %+v", name, approved, deleted, test)
+
+		var deleted int64
+		for _, change := range changes {
+			deleted += change.Counted.Deleted["public.a"]
+		}
+		if changes.SumApproved().Rows != test.explainsAny || deleted != test.deletedRows {
+			t.Errorf("%s: got %+v, want %+v", name, changes, test)
 		}
 	}
 }

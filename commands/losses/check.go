@@ -107,7 +107,7 @@ func (t Tools) compareContents(
 		}
 	}
 
-	now.Approved, now.Deleted, err = t.readApproved(ctx, database, since)
+	now.Changes, err = t.ReadChanges(ctx, database, since)
 	if err != nil {
 		return earlier, err
 	}
@@ -142,11 +142,11 @@ func (t Tools) compareRoles(
 	for _, role := range checks.CompareRoles(earlier, logins.Value, at) {
 		old, _ := ops.Find(earlier, func(old checks.KnownRole) bool { return old.Name == role.Name })
 		if role.HasLoss() && !old.HasLoss() {
-			approved, _, err := t.readApproved(ctx, database, role.GoodAt)
+			changes, err := t.ReadChanges(ctx, database, role.GoodAt)
 			if err != nil {
 				return earlier, err
 			}
-			if approved.Privileges {
+			if changes.SumApproved().Privileges {
 				continue // the next check records the role as it is then
 			}
 		}

@@ -1,6 +1,7 @@
 package losses
 
 import (
+	"fmt"
 	"log/slog"
 	"testing"
 
@@ -63,6 +64,20 @@ func TestCountConfirmsOnlyRealLosses(t *testing.T) {
 			t.Errorf("%s, %s: wipe = %+v, want one: %t", test.sql, test.role, wipe, test.isWipe)
 		}
 	}
+}
+
+func TestDeletionCountsForTheRelativesOfItsTable(t *testing.T) {
+	testkit.SkipIfShort(t)
+	url := clustertest.NewDatabase(t)
+	clustertest.Exec(t, url, largeTablesSQL, `CREATE TABLE "Parent" (id int); ALTER TABLE "User's %s" INHERIT "Parent"`)
+	clustertest.Exec(t, url, `DELETE FROM old_events WHERE id = 1; DELETE FROM "Parent" WHERE id = 1`)
+	tools := newTools(t, url, "IN ROLE pg_monitor")
+
+	clustertest.WaitUntil(t, "the estimates name the partition and the parent", func() bool {
+		estimates := pgtest.Must(tools.estimateRows(t.Context(), "shop", nil))
+		relatives := ops.Map(estimates, func(estimate loss.Estimate) []string { return estimate.Relatives })
+		return fmt.Sprint(relatives) == `[[public.old_events] [public."Parent"]]`
+	})
 }
 
 func newTools(t *testing.T, url, roleOptions string) Tools {

@@ -8,12 +8,6 @@ import (
 	"github.com/dbbot/dbbot/ops/loss"
 )
 
-// Deletion is what an approved request has done to the numbers of rows.
-type Deletion struct {
-	At   time.Time       // its end
-	Rows *ops.RowBalance // nil if it may have brought back any rows
-}
-
 // byDeletion is the value of KeepReason.By if approved requests have deleted all lost rows.
 const byDeletion = "deletion"
 
@@ -55,7 +49,7 @@ func ListRecentLosses(backups []Backup, now time.Time) (recent []Backup) {
 
 // ApplyDeletions ends the losses that approved requests explain, and notes if such rows have returned since. It returns
 // the reasons that change. backups are newest first, and deletions oldest first.
-func ApplyDeletions(backups []Backup, deletions []Deletion, now time.Time) map[ID]KeepReason {
+func ApplyDeletions(backups []Backup, deletions loss.Changes, now time.Time) map[ID]KeepReason {
 	reasons := map[ID]KeepReason{}
 	for range 2 { // only the second round finds that returned rows are missing again
 		for _, kept := range ListRecentLosses(backups, now) {
@@ -80,15 +74,17 @@ func ReplaceKeepReasons(backups []Backup, reasons map[ID]KeepReason) []Backup {
 }
 
 // applyDeletions keeps the backup as long as after any other loss.
-func (b Backup) applyDeletions(backups []Backup, deletions []Deletion, now time.Time) (_ KeepReason, isChanged bool) {
+func (b Backup) applyDeletions(backups []Backup, deletions loss.Changes, now time.Time) (_ KeepReason, isChanged bool) {
 	reason := *b.KeepReason
 	reason.LostTables = ops.Map(reason.LostTables, func(table loss.LostTable) loss.LostTable {
 		newer, _ := ops.Find(backups, func(newer Backup) bool { return !newer.Started.After(table.FoundAt) })
-		if table.IsOpen() && isExplainedBy(table, sumDeletedRows(deletions, table.Name, b.Started, newer.Started)) {
+		missing := loss.Shortfall{Names: []loss.TableName{table.Name}, Rows: table.RowsBefore - table.Rows}
+		missing.IsDropped = table.IsDropped
+		if table.IsOpen() && deletions.Between(b.Started, newer.Started).Explain(missing) {
 			table.ApprovedAt = newer.Started
 		}
 		if table.IsApproved() {
-			table.RestoredAt = findReturn(deletions, table)
+			table.RestoredAt = deletions.FindReturn(table)
 		}
 		return table
 	})
@@ -102,33 +98,4 @@ func (b Backup) applyDeletions(backups []Backup, deletions []Deletion, now time.
 
 	const why = "it is the last one before an approved deletion"
 	return b.EndLoss(KeepReason{At: now, By: byDeletion, Why: why, Until: now.Add(EndedLossTTL)}), true
-}
-
-// isExplainedBy allows for the few rows that an application deletes meanwhile. A far larger deletion explains nothing,
-// because most of its rows were not in the backup.
-func isExplainedBy(l loss.LostTable, deleted int64) bool {
-	missing := l.RowsBefore - l.Rows
-	unexplained := missing - deleted
-	return !l.IsDropped && unexplained < min(loss.MinRowDifference, deleted) && deleted <= 2*missing
-}
-
-func sumDeletedRows(deletions []Deletion, table loss.TableName, from, to time.Time) (rows int64) {
-	for _, d := range deletions {
-		switch {
-		case d.At.Before(from) || d.At.After(to):
-		case d.Rows == nil:
-			rows = 0
-		default:
-			rows += d.Rows.Deleted[string(table)]
-		}
-	}
-	return rows
-}
-
-// findReturn returns when rows of an approved deletion may have returned, or zero. After that, losing them is new.
-func findReturn(deletions []Deletion, table loss.LostTable) time.Time {
-	returned, _ := ops.Find(deletions, func(d Deletion) bool {
-		return d.At.After(table.ApprovedAt) && (d.Rows == nil || d.Rows.Deleted[string(table.Name)] < 0)
-	})
-	return returned.At.UTC()
 }

@@ -5,24 +5,21 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/loss"
 )
 
 // deleteAfter returns requests that follow a backup. Negative rows return, and 0 stands for a replaced database.
-func deleteAfter(b Backup, rows ...int64) (deletions []Deletion) {
+func deleteAfter(b Backup, rows ...int64) (deletions loss.Changes) {
 	for i, count := range rows {
-		deletion := Deletion{At: b.Started.Add(time.Duration(i+1) * time.Hour)}
-		if count != 0 {
-			deletion.Rows = &ops.RowBalance{Deleted: map[string]int64{"public.a": count}}
-		}
+		deletion := loss.Change{At: b.Started.Add(time.Duration(i+1) * time.Hour), MayReturnRows: count == 0}
+		deletion.Counted.Deleted = map[string]int64{"public.a": count}
 		deletions = append(deletions, deletion)
 	}
 	return deletions
 }
 
 // checkLosses updates the backups as the newest one and the next check do, and describes the open losses.
-func checkLosses(all []Backup, deletions []Deletion) string {
+func checkLosses(all []Backup, deletions loss.Changes) string {
 	now := all[0].Started.Add(time.Minute)
 	for _, kept := range ListRecentLosses(all, now) {
 		copy(all, ReplaceKeepReasons(all, map[ID]KeepReason{kept.ID: *kept.KeepReason}))

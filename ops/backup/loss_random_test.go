@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/loss"
 )
 
 // batchRows is the size of the batches in which a team inserts and loses rows.
@@ -40,7 +41,7 @@ type randomTeam struct {
 	saved     map[ID]batches
 	backups   []Backup // newest first
 
-	deletions []Deletion // in the state database
+	deletions loss.Changes // in the state database
 
 	lostSinceBackup map[string]bool
 	isRegular       map[string]bool
@@ -139,8 +140,8 @@ func (r *randomTeam) deleteWithApproval(table string) {
 	r.log("delete %d rows of %s with approval", rows, table)
 
 	r.live[table] = rest
-	balance := &ops.RowBalance{Deleted: map[string]int64{"public." + table: rows}}
-	r.deletions = append(r.deletions, Deletion{At: r.now, Rows: balance})
+	balance := ops.RowBalance{Deleted: map[string]int64{"public." + table: rows}}
+	r.deletions = append(r.deletions, loss.Change{At: r.now, Counted: balance})
 }
 
 func (r *randomTeam) takeBackup() {
@@ -191,7 +192,7 @@ func (r *randomTeam) restore() {
 	r.live = maps.Clone(r.saved[restored.ID])
 	clear(r.lostSinceBackup)
 
-	r.deletions = append(r.deletions, Deletion{At: r.now})
+	r.deletions = append(r.deletions, loss.Change{At: r.now, MayReturnRows: true})
 	if open := restored.ListOpenLosses(); len(open) > 0 {
 		restored.KeepReason = new(restored.MarkRestored(open, r.now))
 	}

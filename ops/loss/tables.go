@@ -24,6 +24,9 @@ type Estimate struct {
 	Rows     int64  `json:"rows"`
 	Inserted int64  `json:"inserted"`
 	Revision string `json:"revision"` // changes with each DELETE and TRUNCATE
+
+	// Relatives has the SQL names of the partitions and parents through which rows may have been deleted.
+	Relatives []string `json:"relatives"`
 }
 
 func (e Estimate) isWorthWatching() bool {
@@ -78,6 +81,12 @@ func (r Reading) isEmptied(table Table) bool {
 
 	rows, isCounted := r.Counts[estimate.OID]
 	return isCounted && rows < table.countLimit()
+}
+
+func (r Reading) wasDeletedByRequests(table Table) bool {
+	estimate, exists := r.findEstimate(table)
+	names := append(ops.Map(estimate.Relatives, ParseTableName), table.Name())
+	return r.Changes.Explain(Shortfall{Names: names, Rows: table.Rows, IsDropped: !exists, IsEstimate: true})
 }
 
 // updateTables returns the tables with which the next check compares.

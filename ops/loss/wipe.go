@@ -58,19 +58,7 @@ type Reading struct {
 	Watched   *toolhistory.State // replaces History without a configured tool; nil unless all histories were read
 	Estimates []Estimate
 	Counts    RowsByOID // see Contents.PlanCounts
-	Approved  Approved  // since Contents.FindSuspicion
-
-	// Deleted has the results of those approved changes that have counted their rows. Approved.Rows omits them.
-	Deleted []ops.RowBalance
-}
-
-// Approved says what the approved changes of a period can have removed.
-type Approved struct {
-	Rows, History, Privileges bool
-}
-
-func (a Approved) Add(b Approved) Approved {
-	return Approved{Rows: a.Rows || b.Rows, History: a.History || b.History, Privileges: a.Privileges || b.Privileges}
+	Changes   Changes   // since Contents.FindSuspicion
 }
 
 // FindSuspicion returns the last good time if something seems to be newly missing.
@@ -86,10 +74,10 @@ func (c Contents) FindSuspicion(now Reading) (since time.Time, isSuspected bool)
 
 // PlanCounts returns the tables that must be read to confirm a loss, each with its limit. Usually there are none.
 func (c Contents) PlanCounts(now Reading) RowsByOID {
-	isUnexplained := func(table Table) bool { return now.seemsEmptied(table) && !c.wasDeletedByRequests(now, table) }
+	isUnexplained := func(table Table) bool { return now.seemsEmptied(table) && !now.wasDeletedByRequests(table) }
 	suspects := ops.Filter(c.listWatchedTables(), isUnexplained)
 	mayBeWiped := c.areEnoughForWipe(suspects) || c.missesHistory(now)
-	if !mayBeWiped || now.Approved.Rows {
+	if !mayBeWiped {
 		return nil
 	}
 
@@ -128,7 +116,8 @@ func (c Contents) Compare(now Reading) Contents {
 
 // forgetExplained omits what approved changes have removed, and the tables that the team's own tool has dropped.
 func (c Contents) forgetExplained(now Reading) Contents {
-	if now.Approved.History && c.missesHistory(now) {
+	approved := now.Changes.SumApproved()
+	if approved.History && c.missesHistory(now) {
 		c.HistoryGoodAt = time.Time{}
 		c.Position = migrate.Position{}
 	}
@@ -140,35 +129,14 @@ func (c Contents) forgetExplained(now Reading) Contents {
 		wasThereBefore := now.Watched == nil || !table.GoodAt.Before(c.HistoryGoodAt)
 		return !exists && hasMigrated && wasThereBefore
 	}
-	if now.Watched != nil && !now.Approved.Rows {
+	if now.Watched != nil && !approved.Rows {
 		c.Dropped = DroppedTables{Tool: tool, Tables: ops.Filter(c.Tables, wasDropped)}
 	}
 
 	c.Tables = slices.DeleteFunc(slices.Clone(c.Tables), func(table Table) bool {
-		isApproved := now.Approved.Rows || c.wasDeletedByRequests(now, table)
-		return wasDropped(table) || (isApproved && now.seemsEmptied(table))
+		return wasDropped(table) || (now.seemsEmptied(table) && now.wasDeletedByRequests(table))
 	})
 	return c
-}
-
-// wasDeletedByRequests needs only half of a table's rows, because their number is an estimate. Rows of tables that are
-// not watched count too, because such a table may be a partition of this one.
-func (c Contents) wasDeletedByRequests(now Reading, table Table) bool {
-	if _, exists := now.findEstimate(table); !exists {
-		return false
-	}
-
-	var deleted int64
-	for _, balance := range now.Deleted {
-		deleted += balance.MaybeDeleted
-		for name, rows := range balance.Deleted {
-			hasName := func(t Table) bool { return t.Name() == TableName(name) }
-			if hasName(table) || !slices.ContainsFunc(c.Tables, hasName) {
-				deleted += rows
-			}
-		}
-	}
-	return 2*deleted >= table.Rows
 }
 
 func (c Contents) findWipe(now Reading) *Wipe {

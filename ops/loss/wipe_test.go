@@ -35,7 +35,7 @@ func (r Reading) withVersions(versions ...string) Reading {
 }
 
 func (r Reading) withApproved(approved Approved) Reading {
-	r.Approved = approved
+	r.Changes = Changes{{MayRemove: approved}}
 	return r
 }
 
@@ -140,16 +140,18 @@ func TestApprovedDeletionExplainsOnlyItsOwnRows(t *testing.T) {
 		deleted    []ops.RowBalance
 		lostTables int
 	}{
-		"all rows":       {[]ops.RowBalance{all}, 0},
-		"two batches":    {[]ops.RowBalance{half, half}, 0},
-		"by triggers":    {[]ops.RowBalance{{MaybeDeleted: 8000}}, 0},
-		"of a partition": {[]ops.RowBalance{{Deleted: rows{"part": 8000}}}, 0},
-		"one table":      {[]ops.RowBalance{{Deleted: rows{"table1": 4000}}}, 2},
-		"one row":        {[]ops.RowBalance{{Deleted: rows{"table1": 1}}}, 3},
-		"undone":         {[]ops.RowBalance{all, undo}, 3},
+		"all rows":              {[]ops.RowBalance{all}, 0},
+		"two batches":           {[]ops.RowBalance{half, half}, 0},
+		"by triggers":           {[]ops.RowBalance{{MaybeDeleted: 8000}}, 0},
+		"of a partition":        {[]ops.RowBalance{{Deleted: rows{"Part": 8000}}}, 2},
+		"of an unwatched table": {[]ops.RowBalance{{Deleted: rows{"sessions": 8000}}}, 3},
+		"one table":             {[]ops.RowBalance{{Deleted: rows{"table1": 4000}}}, 2},
+		"one row":               {[]ops.RowBalance{{Deleted: rows{"table1": 1}}}, 3},
+		"undone":                {[]ops.RowBalance{all, undo}, 3},
 	} {
 		empty := newReading(0, 0, 0)
-		empty.Deleted = test.deleted
+		empty.Estimates[0].Relatives = []string{`"Part"`}
+		empty.Changes = ops.Map(test.deleted, func(rows ops.RowBalance) Change { return Change{Counted: rows} })
 
 		contents := compareEachMinute(newReading(4000, 2000, 2000), empty)
 		if lost := contents.listLostTables(); len(lost) != test.lostTables {

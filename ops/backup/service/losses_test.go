@@ -105,12 +105,12 @@ func TestReleasedBackupIsNotKeptForTheSameLossAgain(t *testing.T) {
 func TestBackupFromBeforeAnApprovedDeletionStaysUntilItIsReleased(t *testing.T) {
 	f := newLossFixture(t)
 	full := f.backUpAfter()
-	deletion := backup.Deletion{At: time.Now(), Rows: &ops.RowBalance{Deleted: map[string]int64{"public.orders": 20}}}
+	deletion := loss.Change{At: time.Now(), Counted: ops.RowBalance{Deleted: map[string]int64{"public.orders": 20}}}
 	f.backUpAfter("DELETE FROM orders")
 
 	stored, _, err := f.List(t.Context(), "orders")
 	testkit.FailOnError(t, err)
-	reason := backup.ApplyDeletions(stored, []backup.Deletion{deletion}, time.Now())[full]
+	reason := backup.ApplyDeletions(stored, loss.Changes{deletion}, time.Now())[full]
 	testkit.FailOnError(t, f.Keep(t.Context(), "orders", full, reason))
 	f.backUpAfter()
 	f.expectState(full, "35 days")

@@ -4,7 +4,8 @@ WITH estimate AS MATERIALIZED (
   SELECT coalesce(pg_partition_root(c.oid)::oid, c.oid) AS oid,
     sum(greatest(pg_stat_get_live_tuples(c.oid), c.reltuples::bigint - pg_stat_get_tuples_deleted(c.oid))) AS rows,
     sum(pg_stat_get_tuples_inserted(c.oid)) AS inserted,
-    sum(c.relfilenode::bigint) || '/' || sum(pg_stat_get_tuples_deleted(c.oid)) AS revision
+    sum(c.relfilenode::bigint) || '/' || sum(pg_stat_get_tuples_deleted(c.oid)) AS revision,
+    array_agg(c.oid) FILTER (WHERE pg_stat_get_tuples_deleted(c.oid) > 0) AS shrunk_parts
   FROM pg_class c
   JOIN pg_namespace n ON n.oid = c.relnamespace
   WHERE c.relkind = 'r'
@@ -18,7 +19,12 @@ largest AS (
 )
 SELECT coalesce(json_agg(t ORDER BY t.rows DESC, t.oid), '[]')
 FROM (
-  SELECT oid::bigint, oid::regclass::text AS name, rows, inserted, revision
+  SELECT oid::bigint, oid::regclass::text AS name, rows, inserted, revision,
+    ARRAY(
+      SELECT DISTINCT relative::regclass::text
+      FROM pg_inherits, unnest(ARRAY[inhrelid, inhparent]) relative
+      WHERE inhrelid = ANY (shrunk_parts) AND relative <> estimate.oid
+    ) AS relatives
   FROM estimate
   WHERE oid IN (SELECT oid FROM largest) OR $1::jsonb ?| ARRAY[oid::text, oid::regclass::text]
 ) t
