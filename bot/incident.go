@@ -15,7 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/backup/service"
+	"github.com/dbbot/dbbot/ops/loss"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/statedb"
@@ -163,10 +163,9 @@ type incidentPress struct {
 	people       peopleSnapshot
 	incident     alarm.Incident
 	intended     problem.Problem // what the press has closed; usually zero
+	answer       loss.Answer     // to intended
 	helpers      []string        // the groups that may respond, if this person may not
 	confirmation string          // what to tell the person if they do not see the incident's message
-
-	backupChange *service.IntendedChange // set if the press has closed an alarm about backups
 }
 
 func (i *interaction) handleIncidentPress(in Click) (afterAck func(context.Context), _ error) {
@@ -183,11 +182,8 @@ func (i *interaction) handleIncidentPress(in Click) (afterAck func(context.Conte
 	if err != nil {
 		return nil, err
 	}
-	if c.backupChange != nil {
-		return c.acceptBackupChange, nil
-	}
-	if err := c.acceptIntendedLoss(); err != nil {
-		return nil, err
+	if c.intended.IsOpen() {
+		return c.storeAnswer, nil
 	}
 	return c.confirmPressOutsideMessage, nil
 }

@@ -7,15 +7,12 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/incidents"
-	"github.com/dbbot/dbbot/commands/losses"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/backup/service"
+	"github.com/dbbot/dbbot/ops/loss"
 	"github.com/dbbot/dbbot/ops/policy"
-	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/statedb"
 )
 
@@ -31,11 +28,13 @@ func (i *incidentPress) closeIntendedAlarm(
 		return update, err
 	}
 
-	if intended.Kind == problem.BackupUnusual || intended.Kind == problem.BackupKeyLost {
-		i.backupChange = i.newBackupChange(intended.Problem)
-		if err := i.people.checkRostersFetched(); err != nil {
-			return update, err
-		}
+	i.answer = loss.Answer{
+		By:         i.who.User,
+		IsRegular:  strings.EqualFold(i.press.Button, incidents.ShrinksRegularly),
+		MayRelease: i.mayReleaseBackupAlone(intended.Database),
+	}
+	if err := i.people.checkRostersFetched(); err != nil {
+		return update, err
 	}
 
 	i.incident = incident
@@ -51,7 +50,7 @@ func (i *incidentPress) closeIntendedAlarm(
 	update.AuditEntry = i.auditEntry(audit.AlarmIntended)
 	update.AuditEntry.Database = intended.Database
 	update.AuditEntry.Detail = intended.Summary
-	if i.backupChange != nil && i.backupChange.IsRegular {
+	if i.answer.IsRegular {
 		update.AuditEntry.Detail = "These tables shrink regularly. " + intended.Summary
 	}
 	return update, nil
@@ -83,26 +82,6 @@ func (i *incidentPress) checkMayAcceptLoss(incident alarm.Incident, database str
 	return i.newRefusal(approval.NotEntitled, message, "See your permissions with /db whoami.")
 }
 
-// acceptIntendedLoss follows the audit entry. If it fails, the next check opens the alarm again.
-func (i *incidentPress) acceptIntendedLoss() error {
-	if !i.intended.IsOpen() {
-		return nil
-	}
-
-	return losses.Records.Update(i.ctx, i.stateDB, i.intended.Database, func(record *losses.Record, _ time.Time) {
-		record.Accept(i.intended)
-	})
-}
-
-func (i *incidentPress) newBackupChange(p problem.Problem) *service.IntendedChange {
-	return &service.IntendedChange{
-		Database: p.Database, Newest: backup.ID(p.NewestBackup), By: i.who.User,
-		IsKeyOffline: p.Kind == problem.BackupKeyLost,
-		IsRegular:    strings.EqualFold(i.press.Button, incidents.ShrinksRegularly),
-		MayRelease:   i.mayReleaseBackupAlone(p.Database),
-	}
-}
-
 // mayReleaseBackupAlone follows checkMayAcceptLoss. The answer counts as one approval of /db backup release.
 func (i *incidentPress) mayReleaseBackupAlone(database string) bool {
 	target, _ := i.bot.findTarget(database)
@@ -112,16 +91,16 @@ func (i *incidentPress) mayReleaseBackupAlone(database string) bool {
 	return i.people.checkPermission(i.who, ops.RiskDestroy, target).Allowed
 }
 
-// backupStoreTimeout is for the few small files that record an answer.
-const backupStoreTimeout = 30 * time.Second
+// answerTimeout is for the record and the few small files that store an answer.
+const answerTimeout = 30 * time.Second
 
-// acceptBackupChange runs after the ack, because a store can be slow. If it fails, the alarm opens again.
-func (i *incidentPress) acceptBackupChange(ctx context.Context) {
-	storeCtx, cancel := context.WithTimeout(ctx, backupStoreTimeout)
+// storeAnswer runs after the ack, because a store can be slow. If it fails, the alarm opens again.
+func (i *incidentPress) storeAnswer(ctx context.Context) {
+	storeCtx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 
-	if err := i.bot.AcceptBackupChange(storeCtx, *i.backupChange); err != nil {
-		i.log.Error("the answer to an alarm about backups was not stored", "error", errorForLog(err))
+	if err := i.bot.AcceptIntended(storeCtx, i.intended, i.answer); err != nil {
+		i.log.Error("the answer to an alarm was not stored", "error", errorForLog(err))
 
 		view := errorView(err, i.reference)
 		view.Lead = answer.Textf("dbbot could not store your answer, so the alarm will return. %v", view.Lead)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -13,7 +14,6 @@ import (
 	"github.com/dbbot/dbbot/commands/losses"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
-	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/loss"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/problem"
@@ -24,6 +24,7 @@ import (
 func TestOnlyApproversCanCloseALossAsIntended(t *testing.T) {
 	n := newBackupFixture(t)
 	n.state.Store = &tasktest.MemoryStore{}
+	n.AcceptIntended = losses.Tools{Records: n.state}.Accept
 	wiped := losses.Record{Contents: loss.Contents{Wipe: &loss.Wipe{}}}
 	testkit.FailOnError(t, losses.Records.Write(t.Context(), n.state, "orders", wiped))
 
@@ -64,22 +65,24 @@ func TestAnswerToABackupAlarmReleasesNoBackupThatNeedsTwoApprovals(t *testing.T)
 		button, reply string
 		approvals     int
 		storeErr      error
-		want          service.IntendedChange
+		want          loss.Answer
 	}{
-		{incidents.IntendedThisTime, "no longer reports", 1, nil, service.IntendedChange{MayRelease: true}},
-		{incidents.ShrinksRegularly, "no longer reports", 2, nil, service.IntendedChange{IsRegular: true}},
-		{incidents.IntendedThisTime, "the alarm will return", 2, errors.New("full"), service.IntendedChange{}},
-		{incidents.Intended, "no longer reports", 2, nil, service.IntendedChange{IsKeyOffline: true}},
+		{incidents.IntendedThisTime, "no longer reports", 1, nil, loss.Answer{MayRelease: true}},
+		{incidents.ShrinksRegularly, "no longer reports", 2, nil, loss.Answer{IsRegular: true}},
+		{incidents.IntendedThisTime, "the alarm will return", 2, errors.New("full"), loss.Answer{}},
+		{incidents.Intended, "no longer reports", 2, nil, loss.Answer{}},
 	} {
-		var got service.IntendedChange
+		var got loss.Answer
+		var gotKind problem.Kind
 		n := newChangeFixture(t, func(o *Options) {
 			rules := maps.Clone(changePolicy.Entries[0].Rules)
 			required := &policy.RequiredApprovals{By: []string{"leads"}, Count: tt.approvals}
 			rules[ops.RiskDestroy] = policy.Rule{Allow: []string{"leads"}, Approve: required}
 			o.Policy.Entries = []policy.Entry{{Environments: []string{"production"}, Rules: rules}}
 			o.Databases, o.AlertGroups = []ops.Target{orders}, func(string) []string { return nil }
-			o.AcceptBackupChange = func(_ context.Context, change service.IntendedChange) error {
-				got = change
+			o.AcceptIntended = func(_ context.Context, p problem.Problem, answer loss.Answer) error {
+				got = answer
+				gotKind = p.Kind
 				return tt.storeErr
 			}
 		})
@@ -97,11 +100,11 @@ func TestAnswerToABackupAlarmReleasesNoBackupThatNeedsTwoApprovals(t *testing.T)
 		origin := chat.Location{Team: testTeam, Channel: "C0ORDERS", MessageTimestamp: "18.1", IsEphemeral: true}
 		reply := n.pressButtonAt("U0LEE", tt.button, n.state.alarms.Open[0].ButtonToken, origin)
 
-		tt.want.Database, tt.want.By = "orders", "U0LEE"
-		if !tt.want.IsKeyOffline {
-			tt.want.Newest = "orders-2"
+		if (gotKind == problem.BackupKeyLost) != (tt.button == incidents.Intended) {
+			t.Errorf("%s has answered the alarm %s", tt.button, gotKind)
 		}
-		if got != tt.want || !strings.Contains(reply, tt.reply) {
+		tt.want.By = "U0LEE"
+		if !reflect.DeepEqual(got, tt.want) || !strings.Contains(reply, tt.reply) {
 			t.Errorf("got %+v and %q, want %+v and %q", got, reply, tt.want, tt.reply)
 		}
 	}

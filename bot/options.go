@@ -5,14 +5,15 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/backup/service"
+	"github.com/dbbot/dbbot/ops/loss"
 	"github.com/dbbot/dbbot/ops/policy"
-
-	"github.com/prometheus/client_golang/prometheus"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 // Commands finds commands; parse.CommandSet implements it.
@@ -45,8 +46,8 @@ type Options struct {
 	HandleNewRequest func(approval.Request)
 	// Builds finds out whether the code of a migration can go live; nil if nobody asks Vercel.
 	Builds BuildReader
-	// AcceptBackupChange stores an approver's answer to an alarm about backups.
-	AcceptBackupChange func(context.Context, service.IntendedChange) error
+	// AcceptIntended stores an approver's answer to an alarm.
+	AcceptIntended func(context.Context, problem.Problem, loss.Answer) error
 	// FindPersonByEmail returns the zero id if nobody has the address. nil if dbbot looks nobody up by address.
 	FindPersonByEmail func(ctx context.Context, email string) (ops.PersonID, error)
 	// Now is the clock for the hours and days of the policy; nil means this machine's clock.

@@ -23,7 +23,6 @@ type BackupSettings struct {
 	OnlyFailures   bool             // do not post about successful backups
 	Rules          command.BackupRules
 	ReadStore      func(context.Context) (service.StoreContents, error)
-	KeepBackup     func(context.Context, backup.ID, backup.KeepReason) error
 }
 
 // listBackupTasks returns a task for each database, and one that stores all alarms together, so that a store that
@@ -121,14 +120,13 @@ func (bc *backupCheck) checkStoredBackupsAndSpace(ctx context.Context) error {
 	}
 	bc.contents, bc.isStoreRead = contents, true
 	bc.addObservation(problem.BackupStoreUnreadable, "")
-	deletionsErr := bc.endApprovedLosses(ctx)
-	bc.observeUnusualBackups(ctx)
+	lossesErr := bc.observeLosses(ctx)
 	spaceProblem := contents.SpaceWarning
 	if spaceProblem != "" {
 		spaceProblem = fmt.Sprintf("The backup store of %s will soon be full. %s", bc.Target.Database, spaceProblem)
 	}
 	bc.addObservation(problem.BackupSpaceLow, spaceProblem)
-	return errors.Join(deletionsErr, bc.observeHealth(ctx))
+	return errors.Join(lossesErr, bc.observeHealth(ctx))
 }
 
 // observeHealth passes the health of the backups to the metrics and the alarms.

@@ -15,12 +15,13 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/loss"
+	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/testkit/tasktest"
 	"github.com/dbbot/dbbot/ops/trend"
 )
 
@@ -156,8 +157,10 @@ func (fakeTools) DropExpiredUndoTables(context.Context, string, time.Time) error
 
 func (fakeTools) RepairUndoTables(context.Context, string) (int, error) { return 0, nil }
 
-func (fakeTools) ReadChanges(context.Context, string, time.Time) (loss.Changes, error) {
-	return nil, nil
+func (fakeTools) CheckBackups(
+	ctx context.Context, database string, stored []backup.Backup, open []problem.Problem,
+) ([]problem.Problem, error) {
+	return losses.Tools{Records: &tasktest.MemoryStore{}}.CheckBackups(ctx, database, stored, open)
 }
 
 func (fakeTools) CheckLosses(context.Context, postgres.Status, bool) (losses.Result, error) {

@@ -62,15 +62,30 @@ func (t *tick) reportLosses(ctx context.Context, database string, results []prob
 		return err
 	}
 
-	for _, open := range alarms.ListWipes(database) {
-		if !slices.ContainsFunc(results, open.IsSame) {
-			ended := problem.DataWiped.AbsentFrom(database)
-			ended.LossFoundAt = open.LossFoundAt
-			results = append(results, ended)
-		}
+	return t.reportChanges(ctx, alarms, addEndedLosses(results, alarms.ListProblems(database), problem.DataWiped))
+}
+
+// observeLosses reports the losses that the backups show, and what else is unusual about them.
+func (bc *backupCheck) observeLosses(ctx context.Context) error {
+	alarms, err := bc.stateDB.ReadAlarmState(ctx)
+	if err != nil {
+		return err
 	}
 
-	return t.reportChanges(ctx, alarms, results)
+	open := alarms.ListProblems(bc.Target.Database)
+	found, err := bc.clock.Losses.CheckBackups(ctx, bc.Target.Database, bc.contents.Backups, open)
+	bc.observations = append(bc.observations, addEndedLosses(found, open, problem.BackupUnusual)...)
+	return err
+}
+
+// addEndedLosses closes the open problems of one kind that a check no longer lists.
+func addEndedLosses(results, open []problem.Problem, kind problem.Kind) []problem.Problem {
+	for _, known := range open {
+		if known.Kind == kind && !slices.ContainsFunc(results, known.IsSame) {
+			results = append(results, problem.Problem{Database: known.Database, Kind: kind, LossFoundAt: known.LossFoundAt})
+		}
+	}
+	return results
 }
 
 func (t *tick) reportResults(ctx context.Context, results ...problem.Problem) error {

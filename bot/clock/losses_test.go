@@ -28,8 +28,8 @@ func TestWipedDatabaseGetsNoOfferUntilThatIsAccepted(t *testing.T) {
 			t.Errorf("%s: messages = %q, want no offer", name, messages)
 		}
 
-		record.Accept(problem.DataWiped.AbsentFrom("orders"))
-		testkit.FailOnError(t, losses.Records.Write(t.Context(), n.fakeStateDB, "orders", record))
+		tools := losses.Tools{Records: n.fakeStateDB}
+		testkit.FailOnError(t, tools.Accept(t.Context(), problem.DataWiped.AbsentFrom("orders"), loss.Answer{}))
 		if messages := n.advanceAndTick(t, minute); !strings.Contains(messages, "Merged") {
 			t.Errorf("%s: messages = %q, want the offer", name, messages)
 		}

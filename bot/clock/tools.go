@@ -14,7 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/loss"
+	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
@@ -35,7 +35,9 @@ type IncidentTools interface {
 // LossTools is what the scheduler uses of losses.Tools.
 type LossTools interface {
 	CheckLosses(ctx context.Context, status postgres.Status, watchesData bool) (losses.Result, error)
-	ReadChanges(ctx context.Context, database string, since time.Time) (loss.Changes, error)
+	CheckBackups(
+		ctx context.Context, database string, stored []backup.Backup, open []problem.Problem,
+	) ([]problem.Problem, error)
 }
 
 // ServerReader is what the scheduler uses of postgres.Reader.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/incidents"
+	"github.com/dbbot/dbbot/commands/losses"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
@@ -99,19 +100,21 @@ func TestWatchedMigrationExplainsOnlyWhatFollowsIt(t *testing.T) {
 	n := newSchedulerFixture(t)
 	record := watched.Record{Changes: []watched.Change{{Tool: "Knex", Kind: watched.Migrated, SeenAt: n.now}}}
 	testkit.FailOnError(t, watched.Records.Write(t.Context(), n.fakeStateDB, "orders", record))
-	check := backupCheck{stateDB: n.fakeStateDB, BackupSettings: BackupSettings{Target: orders}}
+	tools := losses.Tools{Records: n.fakeStateDB}
 	app := releases.AppReleases{Schema: releases.SchemaHistory{Watched: record}}
 
 	for minutes, want := range map[time.Duration]bool{-10: false, -1: true, 5: true, 90: false} {
 		at := n.now.Add(minutes * time.Minute)
-		check.contents.Backups = make([]backup.Backup, 2)
-		check.contents.Backups[0].Started = at
-		check.contents.Backups[1].Started = at.Add(-time.Hour)
-		check.contents.Backups[1].KeepReason = &backup.KeepReason{LostTables: []loss.LostTable{{IsDropped: true}}}
+		stored := []backup.Backup{{}, {Manifest: backup.Manifest{ID: "older"}}}
+		stored[0].Started = at
+		stored[1].Started = at.Add(-time.Hour)
+		stored[1].KeepReason = &backup.KeepReason{LostTables: []loss.LostTable{{IsDropped: true}}}
+		found, err := tools.CheckBackups(t.Context(), "orders", stored, nil)
+		testkit.FailOnError(t, err)
 
 		change, _ := incidents.NewChangeFinder(noRequests{}, n.fakeStateDB)(t.Context(), "orders", at)
 		for place, text := range map[string]string{
-			"loss":              check.describeWatchedMigrationAfter(record, check.contents.Backups[1]),
+			"loss":              found[0].Summary,
 			"error":             app.FindCauses([]releases.CustomerError{{FirstAt: at}})[0].DescribeCause().String(),
 			"failing statement": change,
 		} {

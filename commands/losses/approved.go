@@ -25,8 +25,8 @@ var startedStates = []approval.State{
 // maxListedRequests is the most that the store returns. Rows that older requests have deleted raise an alarm.
 const maxListedRequests = 200
 
-// ReadChanges returns what the requests that have run since a time have done to the data.
-func (t Tools) ReadChanges(ctx context.Context, database string, since time.Time) (changes loss.Changes, _ error) {
+// readChanges returns what the requests that have run since a time have done to the data.
+func (t Tools) readChanges(ctx context.Context, database string, since time.Time) (changes loss.Changes, _ error) {
 	filter := approval.Filter{Databases: []string{database}, States: startedStates, Limit: maxListedRequests}
 	recent, err := t.Requests.ListRequests(ctx, filter)
 	if err != nil {

@@ -57,7 +57,7 @@ func TestOnlyRequestsWithoutCountedRowsExplainAnyTable(t *testing.T) {
 		request.Target.Database = "shop"
 		tools := Tools{Requests: &commandtest.FakeRequestStore{Requests: []approval.Request{request}}}
 
-		changes, err := tools.ReadChanges(t.Context(), "shop", since)
+		changes, err := tools.readChanges(t.Context(), "shop", since)
 		testkit.FailOnError(t, err)
 
 		var deleted int64

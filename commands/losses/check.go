@@ -1,5 +1,5 @@
-// Package losses is the background check for lost data and lost privileges. It reads what the packages loss and
-// grants need, and describes their decisions as problems. Begin with check.go.
+// Package losses has the background checks for lost data and lost privileges, and stores the answers to their alarms.
+// It reads what the packages loss and checks need, and describes their decisions as problems. Begin with check.go.
 package losses
 
 import (
@@ -25,6 +25,7 @@ type Tools struct {
 	Server    *postgres.Reader
 	Requests  requests.RequestReader
 	Records   task.Store
+	Store     Store
 }
 
 // Result is what a check has found. Each open loss of data is a problem of its own, and those that it omits are over.
@@ -107,7 +108,7 @@ func (t Tools) compareContents(
 		}
 	}
 
-	now.Changes, err = t.ReadChanges(ctx, database, since)
+	now.Changes, err = t.readChanges(ctx, database, since)
 	if err != nil {
 		return earlier, err
 	}
@@ -142,7 +143,7 @@ func (t Tools) compareRoles(
 	for _, role := range checks.CompareRoles(earlier, logins.Value, at) {
 		old, _ := ops.Find(earlier, func(old checks.KnownRole) bool { return old.Name == role.Name })
 		if role.HasLoss() && !old.HasLoss() {
-			changes, err := t.ReadChanges(ctx, database, role.GoodAt)
+			changes, err := t.readChanges(ctx, database, role.GoodAt)
 			if err != nil {
 				return earlier, err
 			}

@@ -34,7 +34,10 @@ func (t Tools) describeWipe(ctx context.Context, database string, wipe loss.Wipe
 		facts = append(facts, "The migration history has vanished")
 	}
 	facts = append(facts, "Last good time: "+ops.Time(wipe.LastGoodAt).Verbatim())
-	if change, isFound := t.findWatchedMigration(ctx, database, wipe.LastGoodAt); isFound {
+
+	// Statistics show a loss late.
+	from := wipe.LastGoodAt.Add(-time.Minute)
+	if change, isFound := t.findWatchedMigration(ctx, database, from, wipe.LastGoodAt.Add(time.Minute)); isFound {
 		facts = append(facts, "Likely cause: "+change.DescribeWithTime())
 	}
 
@@ -66,13 +69,12 @@ func (t Tools) describeWipe(ctx context.Context, database string, wipe loss.Wipe
 	return p
 }
 
-// findWatchedMigration looks around the last good time, because statistics show a loss late.
-func (t Tools) findWatchedMigration(ctx context.Context, database string, goodAt time.Time) (watched.Change, bool) {
+func (t Tools) findWatchedMigration(ctx context.Context, database string, from, to time.Time) (watched.Change, bool) {
 	record, err := watched.ReadRecord(ctx, t.Records, database)
 	if err != nil { // the loss is worth reporting without it
 		return watched.Change{}, false
 	}
-	return record.FindLastChange(goodAt.Add(-time.Minute), goodAt.Add(time.Minute))
+	return record.FindLastChange(from, to)
 }
 
 // sumTables returns the rows of all tables, and their names as people know them.
@@ -86,8 +88,17 @@ func sumTables(tables []loss.Table) (rows int64, names []string) {
 
 func describeLostRows(tables []loss.Table) string {
 	rows, names := sumTables(tables)
-	named := ops.JoinNames(names[:min(len(names), maxNamedTables)], len(names))
+	named := joinTables(ops.Map(names, ops.PrintableName), problem.MaxNamedLostTables)
 	return fmt.Sprintf("About %s are gone from %s", answer.FormatGroupedCount(rows, "row"), named)
+}
+
+// joinTables names more tables than other messages do, because an answer to the alarm covers them.
+func joinTables(names []string, limit int) string {
+	text := strings.Join(names[:min(len(names), limit)], ", ")
+	if len(names) > limit {
+		text += ", and " + ops.FormatCount(len(names)-limit, "more table")
+	}
+	return text
 }
 
 // describeRoles is about the first role with a loss.

@@ -1,8 +1,12 @@
 package losses
 
 import (
-	"slices"
+	"context"
+	"errors"
+	"time"
 
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/loss"
 	"github.com/dbbot/dbbot/ops/postgres/checks"
 	"github.com/dbbot/dbbot/ops/problem"
@@ -20,15 +24,62 @@ type Record struct {
 	Roles    []checks.KnownRole `json:"roles,omitempty"`
 }
 
-// Accept makes the next check take what this problem has lost as intended.
-func (r *Record) Accept(intended problem.Problem) {
-	switch intended.Kind {
-	case problem.DataWiped:
-		r.Contents = r.Contents.Accept(intended.LossFoundAt)
-	case problem.PrivilegeLost:
-		r.Roles = slices.Clone(r.Roles)
-		for i, role := range r.Roles {
-			r.Roles[i].IsAccepted = role.HasLoss()
-		}
+// Store has what is recorded beside the backups.
+type Store interface {
+	UpdateLosses(ctx context.Context, database string, steps ...func(*loss.Record)) ([]backup.Backup, error)
+	AcceptOfflineKey(ctx context.Context, database string) error
+}
+
+// storeTimeout limits how long a store can delay an alarm or an answer.
+const storeTimeout = 20 * time.Second
+
+// updateLosses applies a step to both parts of the record. If there is no store to read, it still updates the contents.
+func (t Tools) updateLosses(
+	ctx context.Context, database string, contents *loss.Contents, step func(*loss.Record),
+) (backups []backup.Backup, err error) {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+
+	apply := func(record *loss.Record) {
+		record.Live = *contents
+		step(record)
+		*contents = record.Live
 	}
+	if t.Databases[database].Backups != nil {
+		backups, err = t.Store.UpdateLosses(ctx, database, apply)
+	}
+	if len(backups) == 0 {
+		apply(&loss.Record{})
+	}
+	return backups, err
+}
+
+// Accept stores an approver's answer that a problem was intended.
+func (t Tools) Accept(ctx context.Context, intended problem.Problem, answer loss.Answer) error {
+	if intended.Kind == problem.BackupKeyLost {
+		return t.Store.AcceptOfflineKey(ctx, intended.Database)
+	}
+
+	answer.Scope = newScope(intended)
+	answer.IsWipe = intended.Kind == problem.DataWiped
+	answer.NewestBackup = intended.NewestBackup
+	accept := func(record *loss.Record) { record.Accept(answer) }
+
+	var storeErr error
+	err := Records.Update(ctx, t.Records, intended.Database, func(record *Record, _ time.Time) {
+		switch intended.Kind {
+		case problem.DataWiped, problem.BackupUnusual:
+			_, storeErr = t.updateLosses(ctx, intended.Database, &record.Contents, accept)
+		case problem.PrivilegeLost:
+			for i, role := range record.Roles {
+				record.Roles[i].IsAccepted = role.HasLoss()
+			}
+		}
+	})
+	return errors.Join(err, storeErr)
+}
+
+func newScope(p problem.Problem) loss.Scope {
+	tables := ops.Map(p.LostTables, func(table string) loss.TableName { return loss.TableName(table) })
+	return loss.Scope{FoundAt: p.LossFoundAt, Tables: tables}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/loss"
 	"github.com/dbbot/dbbot/ops/tablerows"
 )
@@ -12,7 +11,7 @@ import (
 // LossRecorder ends the losses for which backups are kept.
 type LossRecorder interface {
 	// RecordRestoredTables calls isRestored for each lost table, with the backup that has its rows.
-	RecordRestoredTables(ctx context.Context, database string, isRestored func(backup.ID, loss.LostTable) bool) error
+	RecordRestoredTables(ctx context.Context, database string, isRestored func(loss.Backup, loss.LostTable) bool) error
 }
 
 // recordRestoredTables follows an undo, or a restore from a copy. If it fails, the loss stays open with its alarm.
@@ -23,7 +22,7 @@ func (t Tools) recordRestoredTables(
 		return
 	}
 
-	_ = t.Losses.RecordRestoredTables(ctx, plan.Alias, func(kept backup.ID, lost loss.LostTable) bool {
+	_ = t.Losses.RecordRestoredTables(ctx, plan.Alias, func(kept loss.Backup, lost loss.LostTable) bool {
 		table := string(lost.Name)
 		returned, hasReturned := ops.Find(inserted, func(r tablerows.InsertedRows) bool { return r.Table == table })
 		areEnough := returned.Rows >= lost.RowsBefore-lost.Rows
@@ -36,7 +35,7 @@ func (t Tools) recordRestoredTables(
 		case source.isAtProvider: // dbbot does not know whether that copy is from before the loss
 			return areEnough && t.hasAllRowsOfCopy(ctx, plan.Alias, source, table)
 		}
-		return source.backup.ID == kept && t.hasAllRowsOfCopy(ctx, plan.Alias, source, table)
+		return string(source.backup.ID) == kept.ID && t.hasAllRowsOfCopy(ctx, plan.Alias, source, table)
 	})
 }
 

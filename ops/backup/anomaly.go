@@ -30,9 +30,12 @@ func DescribeAnomalies(b Backup, before []Backup) (sentences []string) {
 		sentences = append(sentences, describeDurationAnomaly(b, usual)...)
 	}
 
-	lost := ops.Filter(c.listLostTables(), func(table loss.LostTable) bool {
-		return !slices.ContainsFunc(c.before, func(earlier Backup) bool { return earlier.explainsByApproval(table) })
-	})
+	lost := c.listLostTables()
+	for _, earlier := range c.before {
+		for _, known := range earlier.listLosses() {
+			lost = slices.DeleteFunc(lost, known.Explains)
+		}
+	}
 	if dropped := ops.Filter(lost, func(t loss.LostTable) bool { return t.IsDropped }); len(dropped) > 0 {
 		sentences = append(sentences, "Missing tables: "+describeLostTables(dropped)+".")
 	}

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -32,19 +33,14 @@ func LatestRestorable(backups []Backup) (latest Backup, note string) {
 // ChooseBackupToOffer returns the backup for people who have lost data. That is the latest restorable one, unless an earlier one is
 // kept and has data that newer ones lack. lacked then names that data, as part of a sentence. backups are newest first, and not empty.
 func ChooseBackupToOffer(backups []Backup) (offered Backup, lacked string) {
-	for i, b := range backups {
-		if b.KeepReason == nil || b.FailedVerification() {
-			continue
-		}
-		if b.IsKeptForLoss() {
-			return b, b.DescribeLoss()
-		}
-		if i == 0 {
-			continue
-		}
+	if kept, isFound := loss.ChooseBackup(ReadLosses(backups, time.Time{}).Backups, nil); isFound {
+		offered, _ = ops.Find(backups, func(b Backup) bool { return string(b.ID) == kept.ID })
+		return offered, cmp.Or(kept.UnnamedLoss, describeLoss(kept.Lost))
+	}
 
-		if lost := b.listOtherLosses(backups[i-1], backups[0]); len(lost) > 0 {
-			return b, ops.RedactedExcerpt(LossPrefix + describeLostTables(lost))
+	for i, b := range backups[1:] {
+		if lost := b.listUnrecordedLosses(backups[i], backups[0]); len(lost) > 0 {
+			return b, describeLoss(lost)
 		}
 	}
 
@@ -52,15 +48,12 @@ func ChooseBackupToOffer(backups []Backup) (offered Backup, lacked string) {
 	return offered, ""
 }
 
-// listOtherLosses returns what the newest backup lacks of a kept one that has no open loss. Either dbbot has restored
-// the rows since the newest backup, or 0.10 has recorded no loss because a person kept the backup already.
-func (b Backup) listOtherLosses(successor, newest Backup) []loss.LostTable {
-	if restored := b.KeepReason.LostTables; len(restored) > 0 {
-		return ops.Filter(restored, func(table loss.LostTable) bool { return newest.Started.Before(table.RestoredAt) })
-	}
-
+// listUnrecordedLosses returns what the newest backup lacks of a kept one. Version 0.10 has recorded no loss if a person
+// kept the backup already.
+func (b Backup) listUnrecordedLosses(successor, newest Backup) []loss.LostTable {
+	isKeptWithoutLoss := b.KeepReason != nil && len(b.listLosses()) == 0 && !b.FailedVerification()
 	wasIntended := b.Started.Before(b.Expected.AcceptedAt)
-	if wasIntended || len(successor.ListLossesSince(b)) == 0 {
+	if !isKeptWithoutLoss || wasIntended || len(successor.ListLossesSince(b)) == 0 {
 		return nil
 	}
 	return ops.Filter(newest.ListLossesSince(b), func(table loss.LostTable) bool { return !b.Expected.Covers(table) })
@@ -151,7 +144,7 @@ func FindBackupBeforeLossOrDrop(backups []Backup, chosen ID) (earlier Backup, la
 	for _, b := range backups[position+1:] {
 		dropped := ops.Filter(backups[position].ListLossesSince(b), func(t loss.LostTable) bool { return t.IsDropped })
 		if b.By == ByMigration && !b.FailedVerification() && len(dropped) > 0 {
-			return b, ops.RedactedExcerpt(LossPrefix + describeLostTables(dropped))
+			return b, describeLoss(dropped)
 		}
 	}
 	return Backup{}, ""

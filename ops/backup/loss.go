@@ -19,6 +19,10 @@ func describeLostTables(tables []loss.LostTable) string {
 	return joinSorted(ops.Map(tables, loss.LostTable.Describe))
 }
 
+func describeLoss(tables []loss.LostTable) string {
+	return ops.RedactedExcerpt(LossPrefix + describeLostTables(tables))
+}
+
 // IsKeptForLoss reports whether the backup has data that newer ones lack, and that loss has not ended.
 func (b Backup) IsKeptForLoss() bool {
 	return b.KeepReason != nil && (b.KeepReason.By == ops.DbbotUser || len(b.ListOpenLosses()) > 0)
@@ -26,16 +30,25 @@ func (b Backup) IsKeptForLoss() bool {
 
 // ListOpenLosses returns the tables for which the backup is kept. It is empty for a loss that 0.10 has recorded.
 func (b Backup) ListOpenLosses() []loss.LostTable {
+	return ops.Filter(b.listLosses(), loss.LostTable.IsOpen)
+}
+
+func (b Backup) listLosses() []loss.LostTable {
 	if b.KeepReason == nil {
 		return nil
 	}
-	return ops.Filter(b.KeepReason.LostTables, loss.LostTable.IsOpen)
+	return b.KeepReason.LostTables
+}
+
+// PrecedesApprovedDeletion reports whether the backup is kept for rows that are gone on purpose.
+func (b Backup) PrecedesApprovedDeletion() bool {
+	return slices.ContainsFunc(b.listLosses(), loss.LostTable.IsApproved)
 }
 
 // DescribeLoss returns a part of a sentence. The backup must be kept for a loss.
 func (b Backup) DescribeLoss() string {
 	if tables := b.ListOpenLosses(); len(tables) > 0 {
-		return ops.RedactedExcerpt(LossPrefix + describeLostTables(tables))
+		return describeLoss(tables)
 	}
 	return ops.RedactedExcerpt(b.KeepReason.Why)
 }
@@ -50,57 +63,77 @@ func (b Backup) isKeptByPerson() bool {
 	return b.IsKeptWithoutLimit() && b.KeepReason.By != ops.DbbotUser
 }
 
-// AddLosses returns the reason that also keeps the backup for these tables. isChanged is false if it does so already.
-func (b Backup) AddLosses(tables []loss.LostTable, now time.Time) (reason KeepReason, isChanged bool) {
-	if b.KeepReason != nil {
+// UpdateLosses returns the backups with the reasons and answers that follow from some steps. Before each step, it adds
+// the losses that the newest backup shows. A reason that has not changed keeps its address. backups are newest first.
+func UpdateLosses(backups []Backup, now time.Time, steps ...func(*loss.Record)) []Backup {
+	backups = slices.Clone(backups)
+	for _, step := range steps {
+		record := ReadLosses(backups, now)
+		addLossesOfNewest(&record, backups)
+		step(&record)
+
+		for i, b := range backups {
+			backups[i].KeepReason = b.updateKeepReason(record.Backups[i], now)
+			backups[i].Expected.Answers = record.Answers
+		}
+	}
+	return backups
+}
+
+// ReadLosses returns what a store knows about losses. backups are newest first.
+func ReadLosses(backups []Backup, now time.Time) loss.Record {
+	record := loss.Record{Now: now}
+	if len(backups) == 0 {
+		return record
+	}
+
+	record.Answers = backups[0].Expected.Answers
+	compared := append(backups[0].listPredecessors(backups), backups[0])
+	for _, b := range backups {
+		known := loss.Backup{ID: string(b.ID), Started: b.Started, Lost: slices.Clone(b.listLosses())}
+		known.IsCompared = b.PassedVerification() && slices.ContainsFunc(compared, func(c Backup) bool { return c.ID == b.ID })
+		known.IsDamaged = b.FailedVerification()
+		if b.IsKeptForLoss() && len(b.ListOpenLosses()) == 0 {
+			known.UnnamedLoss = b.DescribeLoss()
+		}
+		record.Backups = append(record.Backups, known)
+	}
+	return record
+}
+
+func addLossesOfNewest(record *loss.Record, backups []Backup) {
+	if len(backups) == 0 {
+		return
+	}
+
+	found := backups[0].FindLosses(backups[1:])
+	for i, b := range backups {
+		for _, table := range found[b.ID] {
+			table.FoundAt = backups[0].Finished.UTC()
+			record.Backups[i].Add(table)
+		}
+	}
+}
+
+// updateKeepReason sets no limit until the last loss has ended. A backup that a person keeps stays kept by that person.
+func (b Backup) updateKeepReason(updated loss.Backup, now time.Time) *KeepReason {
+	hasEnded := updated.End != loss.End{}
+	if !hasEnded && slices.Equal(updated.Lost, b.listLosses()) {
+		return b.KeepReason
+	}
+
+	reason := KeepReason{At: now, By: updated.End.By, Why: updated.End.Why}
+	open := ops.Filter(updated.Lost, loss.LostTable.IsOpen)
+	switch {
+	case b.isKeptByPerson(), !hasEnded && len(open) == 0:
 		reason = *b.KeepReason
-		reason.LostTables = slices.Clone(reason.LostTables)
+	case updated.End.NeedsRelease:
+	case len(open) > 0:
+		reason = KeepReason{At: now, By: ops.DbbotUser, Why: describeLoss(open)}
+	default:
+		reason.Until = now.Add(EndedLossTTL)
 	}
 
-	open := b.ListOpenLosses()
-	for _, table := range tables {
-		isSameTable := func(known loss.LostTable) bool { return known.Name == table.Name }
-		if slices.ContainsFunc(open, isSameTable) || b.explainsByApproval(table) {
-			continue
-		}
-
-		table.FoundAt = now.UTC()
-		reason.LostTables = append(slices.DeleteFunc(reason.LostTables, isSameTable), table)
-		isChanged = true
-	}
-
-	if isChanged && !b.isKeptByPerson() {
-		b.KeepReason = &reason
-		reason = KeepReason{At: now, By: ops.DbbotUser, Why: b.DescribeLoss(), LostTables: reason.LostTables}
-	}
-	return reason, isChanged
-}
-
-// byRestore is the value of KeepReason.By after dbbot has restored all lost tables.
-const byRestore = "restore"
-
-// MarkRestored returns the reason after a restore of some lost tables. The loss ends with the last of them.
-func (b Backup) MarkRestored(tables []loss.LostTable, now time.Time) KeepReason {
-	reason := *b.KeepReason
-	reason.LostTables = ops.Map(reason.LostTables, func(table loss.LostTable) loss.LostTable {
-		if slices.Contains(tables, table) {
-			table.RestoredAt = now.UTC()
-		}
-		return table
-	})
-
-	b.KeepReason = &reason
-	if len(b.ListOpenLosses()) > 0 {
-		return reason
-	}
-	return b.EndLoss(KeepReason{At: now, By: byRestore, Why: "its rows were restored", Until: now.Add(EndedLossTTL)})
-}
-
-// EndLoss returns the reason that replaces the loss. A backup that a person keeps stays kept by that person.
-func (b Backup) EndLoss(next KeepReason) KeepReason {
-	if b.isKeptByPerson() {
-		next = *b.KeepReason
-	}
-	next.LostTables = slices.DeleteFunc(slices.Clone(b.KeepReason.LostTables), loss.LostTable.IsOpen)
-	return next
+	reason.LostTables = updated.Lost
+	return &reason
 }

@@ -21,10 +21,8 @@ func deleteAfter(b Backup, rows ...int64) (deletions loss.Changes) {
 // checkLosses updates the backups as the newest one and the next check do, and describes the open losses.
 func checkLosses(all []Backup, deletions loss.Changes) string {
 	now := all[0].Started.Add(time.Minute)
-	for _, kept := range ListRecentLosses(all, now) {
-		copy(all, ReplaceKeepReasons(all, map[ID]KeepReason{kept.ID: *kept.KeepReason}))
-	}
-	copy(all, ReplaceKeepReasons(all, ApplyDeletions(all, deletions, now)))
+	apply := func(record *loss.Record) { record.ApplyChanges(deletions) }
+	copy(all, UpdateLosses(all, now, apply, apply))
 
 	var open []loss.LostTable
 	for _, b := range all {

@@ -187,54 +187,51 @@ func (r *randomTeam) loseStateDatabase() {
 
 func (r *randomTeam) restore() {
 	position := r.random.IntN(len(r.backups))
-	restored := &r.backups[position]
+	restored := r.backups[position]
 	r.log("restore %s", restored.ID)
 	r.live = maps.Clone(r.saved[restored.ID])
 	clear(r.lostSinceBackup)
 
 	r.deletions = append(r.deletions, loss.Change{At: r.now, MayReturnRows: true})
-	if open := restored.ListOpenLosses(); len(open) > 0 {
-		restored.KeepReason = new(restored.MarkRestored(open, r.now))
-	}
+	isBack := func(b loss.Backup, _ loss.LostTable) bool { return b.ID == string(restored.ID) }
+	r.update(func(record *loss.Record) { record.EndRestored(isBack) })
 }
 
+func (r *randomTeam) update(step func(*loss.Record)) {
+	r.backups = UpdateLosses(r.backups, r.now, step)
+}
+
+// answer chooses one of the open messages.
 func (r *randomTeam) answer() {
-	isRegular := r.random.IntN(8) == 0
-	r.log("answer, regular: %t", isRegular)
+	record := ReadLosses(r.backups, r.now)
+	messages := record.GroupByMessage(nil)
+	times := slices.SortedFunc(maps.Keys(messages), time.Time.Compare)
+	if len(times) == 0 {
+		return
+	}
 
-	expected := r.backups[0].Expected
-	expected.AcceptBackup(r.backups[0].Started, r.now)
-	for i, b := range r.backups {
-		if !b.IsKeptForLoss() {
-			continue
-		}
-
-		for _, shown := range b.ListOpenLosses() {
+	answer := loss.Answer{NewestBackup: string(r.backups[0].ID), By: "U0LEE", MayRelease: true}
+	answer.FoundAt = times[r.random.IntN(len(times))]
+	answer.IsRegular = r.random.IntN(8) == 0
+	for _, b := range messages[answer.FoundAt] {
+		for _, shown := range b.Lost {
 			table := shown.Name.Short()
-			r.isRegular[table] = r.isRegular[table] || isRegular
+			answer.Tables = append(answer.Tables, shown.Name)
+			r.isRegular[table] = r.isRegular[table] || answer.IsRegular
 			r.unanswered = slices.DeleteFunc(r.unanswered, func(lost unansweredLoss) bool {
-				return lost.backup == b.ID && lost.table == table
+				return string(lost.backup) == b.ID && lost.table == table
 			})
 		}
-		if isRegular {
-			expected.AddShrinking(b.ListOpenLosses(), "U0LEE", r.now)
-		}
-		r.backups[i].KeepReason = new(b.EndLoss(KeepReason{By: "U0LEE", Until: r.now.Add(EndedLossTTL)}))
 	}
-	for i := range r.backups {
-		r.backups[i].Expected = expected
-	}
+
+	r.log("answer %+v", answer)
+	r.update(func(record *loss.Record) { record.Accept(answer) })
 }
 
 // check does what the background tasks do.
 func (r *randomTeam) check() {
-	found := r.backups[0].FindLosses(r.backups[1:])
-	for i, b := range r.backups {
-		if reason, isChanged := b.AddLosses(found[b.ID], r.now); isChanged {
-			r.backups[i].KeepReason = &reason
-		}
-	}
-	r.backups = ReplaceKeepReasons(r.backups, ApplyDeletions(r.backups, r.deletions, r.now))
+	r.update(func(record *loss.Record) { record.ApplyChanges(r.deletions) })
+	r.update(func(record *loss.Record) { record.ApplyChanges(r.deletions) })
 }
 
 // prune knows only the store, as in a terminal.

@@ -177,7 +177,7 @@ func TestLossThatFollowsARestoreIsFoundAgain(t *testing.T) {
 	for rows, want := range map[string]string{"orders=1000": "", "orders=500": "orders (500, and 1000 before)"} {
 		all := newBackupsWithTables(t, rows, "orders=500", "orders=500", "orders=500", "orders=1000")
 		restored := loss.LostTable{Name: "public.orders", Rows: 500, RowsBefore: 1000, RestoredAt: all[1].Finished}
-		all[4].KeepReason = &KeepReason{By: byRestore, Until: noon.Add(EndedLossTTL), LostTables: []loss.LostTable{restored}}
+		all[4].KeepReason = &KeepReason{By: "restore", Until: noon.Add(EndedLossTTL), LostTables: []loss.LostTable{restored}}
 
 		if anomalies := DescribeAnomalies(all[1], all[2:]); len(anomalies) > 0 {
 			t.Errorf("the backup from before the restore is unusual: %q", anomalies)
@@ -201,14 +201,21 @@ func TestLossEndsWithItsLastTableAndItsBackupStays35Days(t *testing.T) {
 			return RetentionRules{Last: 1}.DecideRetention(all, noon.Add(age), time.UTC)[2].Stays
 		}
 
-		reason, _ := kept.AddLosses([]loss.LostTable{{Name: "public.a"}, {Name: "public.b"}}, noon)
-		kept.KeepReason = &reason
-		kept.KeepReason = new(kept.MarkRestored(kept.ListOpenLosses()[:1], noon))
+		restore := func(name loss.TableName) {
+			isBack := func(_ loss.Backup, table loss.LostTable) bool { return table.Name == name }
+			copy(all, UpdateLosses(all, noon, func(record *loss.Record) { record.EndRestored(isBack) }))
+		}
+
+		copy(all, UpdateLosses(all, noon, func(record *loss.Record) {
+			record.Backups[2].Add(loss.LostTable{Name: "public.a"})
+			record.Backups[2].Add(loss.LostTable{Name: "public.b"})
+		}))
+		restore("public.a")
 		if !kept.IsKeptForLoss() || strings.Contains(kept.DescribeLoss(), "a (") || !staysAfter(2*EndedLossTTL) {
 			t.Errorf("after one table: %+v, want a loss of the other one", kept.KeepReason)
 		}
 
-		kept.KeepReason = new(kept.MarkRestored(kept.ListOpenLosses(), noon))
+		restore("public.b")
 		if kept.IsKeptForLoss() || !staysAfter(EndedLossTTL-time.Minute) {
 			t.Errorf("after both tables: %+v, want no loss, and the backup kept", kept.KeepReason)
 		}

@@ -22,8 +22,8 @@ type rowCount struct {
 func (r rowCount) mayHaveRows() bool { return r.rows > 0 || r.isUnknown }
 
 func (r rowCount) isMuchSmallerThan(earlier int64) bool {
-	isNotable := earlier-r.rows >= loss.MinRowDifference || r.isReset
-	return !r.isUnknown && !r.isOmitted && isNotable && float64(r.rows) < loss.MinRowRatio*float64(earlier)
+	hasShrunk := loss.HasShrunk(r.rows, earlier) || (r.isReset && loss.IsSmallShare(r.rows, earlier))
+	return !r.isUnknown && !r.isOmitted && hasShrunk
 }
 
 // compare returns the loss of a table that had some rows earlier.

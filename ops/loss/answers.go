@@ -3,7 +3,47 @@ package loss
 import (
 	"slices"
 	"time"
+
+	"github.com/dbbot/dbbot/ops"
 )
+
+// Answer is an approver's word that a loss, or an unusual backup, was intended.
+type Answer struct {
+	Scope
+	IsWipe       bool   // the alarm is that of the live check
+	NewestBackup string // at the time of the alarm
+	By           string // a person's id in Slack
+
+	IsRegular  bool // the same tables will shrink again
+	MayRelease bool // the person alone may decide that the backups from before the loss expire
+}
+
+// Accept ends the loss of the tables that an answer's message has shown. Other losses stay open.
+func (r *Record) Accept(answer Answer) {
+	if answer.IsWipe {
+		r.Live = r.Live.forgetWipe(answer.FoundAt)
+		return
+	}
+
+	newest, _ := ops.Find(r.Backups, func(b Backup) bool { return b.ID == answer.NewestBackup })
+	end := End{By: answer.By, Why: "it is the last one before an intended deletion", NeedsRelease: !answer.MayRelease}
+	for b, table := range r.listTables() {
+		if table.IsOpen() && answer.includes(*table) && b.Started.Before(newest.Started) {
+			table.ApprovedAt = r.Now.UTC()
+			b.End = end
+			if answer.IsRegular {
+				r.Answers.addShrinking(*table, answer.By, r.Now)
+			}
+		}
+	}
+
+	r.Answers.AcceptBackup(newest.Started, r.Now)
+	for i, b := range r.Backups {
+		if b.UnnamedLoss != "" && answer.FoundAt.IsZero() && b.Started.Before(newest.Started) {
+			r.Backups[i].End = end
+		}
+	}
+}
 
 // Answers has what approvers have said about a database for the future.
 type Answers struct {
@@ -32,13 +72,9 @@ func (a *Answers) AcceptBackup(started, now time.Time) {
 	}
 }
 
-// AddShrinking records that these losses happen regularly.
-func (a *Answers) AddShrinking(tables []LostTable, by string, now time.Time) {
-	for _, table := range tables {
-		if a.Covers(table) {
-			continue
-		}
-
+// addShrinking records that a loss happens regularly.
+func (a *Answers) addShrinking(table LostTable, by string, now time.Time) {
+	if !a.Covers(table) {
 		a.RemoveShrinking(table.Name)
 		added := ShrinkingTable{Name: table.Name, IsDropped: table.IsDropped, At: now.UTC(), By: by}
 		a.Shrinking = append(a.Shrinking, added)

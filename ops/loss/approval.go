@@ -1,7 +1,6 @@
 package loss
 
 import (
-	"slices"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
@@ -35,54 +34,74 @@ func (c Changes) SumApproved() (all Approved) {
 	return all
 }
 
-// Shortfall is a detector's evidence that a table lacks rows.
-type Shortfall struct {
-	Names      []TableName // of the table, and of its partitions or parents if those are known
-	Rows       int64
-	IsDropped  bool
-	IsEstimate bool
+// shortfall is a detector's evidence that a table lacks rows.
+type shortfall struct {
+	names      []TableName // of the table, and of its partitions or parents if those are known
+	rows       int64
+	isDropped  bool
+	isEstimate bool
 }
 
-// Explain decides whether approved requests have deleted the missing rows.
+// explain decides whether approved requests have deleted the missing rows.
 //
 // Of counted rows, only the few that an application deletes meanwhile may be unexplained. A far larger deletion
 // explains nothing, because most of its rows were not among the counted ones. Of estimated rows, half are enough, and
 // so is a request that has not counted its rows.
-func (c Changes) Explain(missing Shortfall) bool {
+func (c Changes) explain(missing shortfall) bool {
 	var deleted, maybeDeleted int64
 	for _, change := range c {
 		if change.MayReturnRows {
 			deleted = 0
 		}
-		for _, name := range missing.Names {
+		for _, name := range missing.names {
 			deleted += change.Counted.Deleted[string(name)]
 		}
 		maybeDeleted += change.Counted.MaybeDeleted
 	}
 
 	switch {
-	case missing.IsEstimate && c.SumApproved().Rows:
+	case missing.isEstimate && c.SumApproved().Rows:
 		return true
-	case missing.IsDropped:
+	case missing.isDropped:
 		return false
-	case missing.IsEstimate:
-		return 2*(deleted+maybeDeleted) >= missing.Rows
+	case missing.isEstimate:
+		return 2*(deleted+maybeDeleted) >= missing.rows
 	}
-	return missing.Rows-deleted < min(MinRowDifference, deleted) && deleted <= 2*missing.Rows
+	return missing.rows-deleted < min(minRowDifference, deleted) && deleted <= 2*missing.rows
 }
 
-// Between returns the changes that have ended in a period.
-func (c Changes) Between(from, to time.Time) Changes {
-	return slices.DeleteFunc(slices.Clone(c), func(change Change) bool {
-		return change.At.Before(from) || change.At.After(to)
-	})
+// FindOldestComparedLoss returns the time since which ApplyChanges needs the changes, or zero if it needs none.
+func (r *Record) FindOldestComparedLoss() (since time.Time) {
+	for b, table := range r.listTables() {
+		if b.IsCompared && table.RestoredAt.IsZero() {
+			since = b.Started
+		}
+	}
+	return since
 }
 
-// FindReturn returns when rows that are gone on purpose may have returned, or zero. After that, losing them is new.
-func (c Changes) FindReturn(table LostTable) time.Time {
-	returned, _ := ops.Find(c, func(change Change) bool {
-		hasReturnedRows := change.MayReturnRows || change.Counted.Deleted[string(table.Name)] < 0
-		return change.At.After(table.ApprovedAt) && hasReturnedRows
-	})
-	return returned.At.UTC()
+// ApplyChanges ends the losses that approved requests explain. It also notes if such rows may have returned since,
+// because losing them again is new.
+func (r *Record) ApplyChanges(changes Changes) {
+	for b, table := range r.listTables() {
+		if !b.IsCompared {
+			continue
+		}
+
+		newer, _ := ops.Find(r.Backups, func(newer Backup) bool { return !newer.Started.After(table.FoundAt) })
+		between := ops.Filter(changes, func(c Change) bool { return !c.At.Before(b.Started) && !c.At.After(newer.Started) })
+		missing := shortfall{names: []TableName{table.Name}, rows: table.RowsBefore - table.Rows, isDropped: table.IsDropped}
+		if table.IsOpen() && Changes(between).explain(missing) {
+			table.ApprovedAt = newer.Started
+			b.End = End{By: "deletion", Why: "it is the last one before an approved deletion"}
+		}
+
+		if returned, isFound := ops.Find(changes, table.mayHaveReturnedBy); isFound && table.IsApproved() {
+			table.RestoredAt = returned.At.UTC()
+		}
+	}
+}
+
+func (l LostTable) mayHaveReturnedBy(change Change) bool {
+	return change.At.After(l.ApprovedAt) && (change.MayReturnRows || change.Counted.Deleted[string(l.Name)] < 0)
 }

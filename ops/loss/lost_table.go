@@ -7,9 +7,17 @@ import (
 
 // These limits define a table with far fewer rows. The minimum difference prevents warnings about small tables.
 const (
-	MinRowRatio      = 0.7
-	MinRowDifference = 100
+	minRowRatio      = 0.7
+	minRowDifference = 100
 )
+
+// HasShrunk reports whether a table has far fewer rows than earlier.
+func HasShrunk(rows, earlier int64) bool {
+	return earlier-rows >= minRowDifference && IsSmallShare(rows, earlier)
+}
+
+// IsSmallShare is HasShrunk without the minimum difference.
+func IsSmallShare(rows, earlier int64) bool { return float64(rows) < minRowRatio*float64(earlier) }
 
 // LostTable is a table whose rows a backup has, and that has far fewer now. Partitions count under their root.
 type LostTable struct {
@@ -19,7 +27,7 @@ type LostTable struct {
 	IsDropped  bool      `json:"Dropped,omitempty"`
 	FoundAt    time.Time `json:",omitzero"`
 	RestoredAt time.Time `json:",omitzero"`
-	// ApprovedAt is the start of the newer backup, if approved requests had deleted the rows by then.
+	// ApprovedAt is the time of an answer, or the start of the newer backup if approved requests had deleted the rows.
 	ApprovedAt time.Time `json:",omitzero"`
 }
 
@@ -28,6 +36,14 @@ func (l LostTable) IsApproved() bool { return !l.ApprovedAt.IsZero() && l.Restor
 
 // IsOpen reports whether the loss still needs a restore or an answer.
 func (l LostTable) IsOpen() bool { return l.ApprovedAt.IsZero() && l.RestoredAt.IsZero() }
+
+func (l LostTable) hasSameName(other LostTable) bool { return l.Name == other.Name }
+
+// Explains reports whether new evidence shows only rows that are gone on purpose.
+func (l LostTable) Explains(found LostTable) bool {
+	isWorse := (found.IsDropped && !l.IsDropped) || HasShrunk(found.Rows, l.Rows)
+	return l.hasSameName(found) && l.IsApproved() && !isWorse
+}
 
 // Describe returns a text like "orders (0, and 500 before)".
 func (l LostTable) Describe() string {

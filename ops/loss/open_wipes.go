@@ -80,9 +80,8 @@ func (c Contents) hasWipeOfHistory() bool {
 	return slices.ContainsFunc(c.ListWipes(), func(w Wipe) bool { return w.HasLostHistory })
 }
 
-// Accept ends the loss that was found at this time, without a repair. Other losses stay open. If none is open, the next
-// check takes the present state as the good one.
-func (c Contents) Accept(foundAt time.Time) Contents {
+// forgetWipe makes the next check take the state after a wipe as the good one. If none is open, it forgets all.
+func (c Contents) forgetWipe(foundAt time.Time) Contents {
 	if c.Wipe == nil {
 		return Contents{}
 	}

@@ -72,7 +72,7 @@ func TestAcceptanceEndsOnlyOneLoss(t *testing.T) {
 
 	for i, want := range []string{"table3 table4 history", "table1 table2"} {
 		t.Run(want, func(t *testing.T) {
-			accepted := contents.Accept(contents.ListWipes()[i].FoundAt)
+			accepted := contents.forgetWipe(contents.ListWipes()[i].FoundAt)
 			if got := formatWipes(accepted.Compare(last)); got != want {
 				t.Errorf("losses = %q, want %q", got, want)
 			}

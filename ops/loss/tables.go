@@ -86,7 +86,7 @@ func (r Reading) isEmptied(table Table) bool {
 func (r Reading) wasDeletedByRequests(table Table) bool {
 	estimate, exists := r.findEstimate(table)
 	names := append(ops.Map(estimate.Relatives, ParseTableName), table.Name())
-	return r.Changes.Explain(Shortfall{Names: names, Rows: table.Rows, IsDropped: !exists, IsEstimate: true})
+	return r.Changes.explain(shortfall{names: names, rows: table.Rows, isDropped: !exists, isEstimate: true})
 }
 
 // updateTables returns the tables with which the next check compares.

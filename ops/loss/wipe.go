@@ -1,8 +1,3 @@
-// Package loss decides whether a database has lost the data that it had at an earlier check. It does no I/O, and
-// callers store its result for the next check. Begin with wipe.go.
-//
-// It can miss a loss. In a database without large tables, a reset that writes the migration history again may go
-// unnoticed. If dbbot may not read a table, its loss shows only when its files are empty, as after TRUNCATE.
 package loss
 
 import (
@@ -19,6 +14,9 @@ import (
 const statisticsDelay = 15 * time.Second
 
 // Contents is what a database had at its last good check.
+//
+// The check can miss a loss. In a database without large tables, a reset that writes the migration history again may go
+// unnoticed. If dbbot may not read a table, its loss shows only when its files are empty, as after TRUNCATE.
 type Contents struct {
 	Tables []Table `json:"tables,omitempty"`
 

@@ -54,13 +54,12 @@ type Problem struct {
 
 	Task Task `json:",omitzero"` // for the kind TaskFailing
 
-	// These fields are for the kind BackupUnusual. They say what an approver's answer is about.
-	NewestBackup string   `json:",omitempty"` // empty if no answer helps
-	LostTables   []string `json:",omitempty"`
+	// These fields are for the kinds DataWiped and BackupUnusual. They say what an approver's answer is about.
+	NewestBackup string    `json:",omitempty"` // empty if no answer about backups helps
+	LostTables   []string  `json:",omitempty"` // see loss.TableName
+	LossFoundAt  time.Time `json:",omitzero"`  // tells the losses of one database apart
 
-	// These fields are for the kind DataWiped.
-	EmptiedTables []string  `json:",omitempty"` // with their schemas
-	LossFoundAt   time.Time `json:",omitzero"`  // tells the losses of one database apart
+	EmptiedTables []string `json:",omitempty"` // of the kind DataWiped, quoted for SQL
 
 	// These fields are for derived kinds, which are not stored.
 	Title string     `json:"-"` // replaces the kind's headline

@@ -99,7 +99,7 @@ func NewForSlack(cfg config.Config, log *slog.Logger) (*App, error) {
 		Log:               log,
 		Registry:          a.Metrics,
 
-		AcceptBackupChange: a.Backups.AcceptChange,
+		AcceptIntended: a.newLossTools(tools).Accept,
 	})
 	a.Scheduler = a.newScheduler(cfg, tools)
 	a.tokenUse = &slack.TokenUseMonitor{

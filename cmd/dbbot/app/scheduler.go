@@ -13,7 +13,6 @@ import (
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/weekly"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/platform/token"
@@ -26,15 +25,12 @@ import (
 func (a *App) newScheduler(cfg config.Config, tools commands.Tools) *clock.Scheduler {
 	o := clock.Options{
 		Bot:       a.Bot,
-		Backups:   backupSettings(cfg, a.Backups.TryReadBackupStore, a.Backups.Keep),
+		Backups:   backupSettings(cfg, a.Backups.TryReadBackupStore),
 		Apps:      tools.Apps,
 		Incidents: tools.Incidents, Migrations: tools.Migrations, Releases: tools.Releases, Copies: tools.Restores,
 		UndoTables: services.NewMigrations(cfg, nil, nil, nil).ForStatements(),
 		Servers:    a.reader,
-		Losses: losses.Tools{
-			Databases: tools.Databases, Server: a.reader,
-			Requests: tools.Requests.Requests, Records: a.State.DeferredStore(),
-		},
+		Losses:     a.newLossTools(tools),
 		Weekly: weekly.Tools{
 			Databases: tools.Databases,
 			Trends:    tools.Incidents.Trends, Limits: tools.Limits,
@@ -71,6 +67,16 @@ func (a *App) newScheduler(cfg config.Config, tools commands.Tools) *clock.Sched
 		o.Databases = append(o.Databases, newWatchedDatabase(d.Target(), tools))
 	}
 	return clock.New(o)
+}
+
+func (a *App) newLossTools(tools commands.Tools) losses.Tools {
+	return losses.Tools{
+		Databases: tools.Databases,
+		Server:    a.reader,
+		Requests:  tools.Requests.Requests,
+		Records:   a.State.DeferredStore(),
+		Store:     a.Backups,
+	}
 }
 
 func newWatchedDatabase(target ops.Target, tools commands.Tools) clock.Database {
@@ -114,7 +120,6 @@ func (a *App) reportUnreachableDatabases(ctx context.Context) {
 // backupSettings returns the backup schedules of all databases that have a store.
 func backupSettings(
 	c config.Config, readStore func(context.Context, string) (service.StoreContents, error),
-	keep func(context.Context, string, backup.ID, backup.KeepReason) error,
 ) (all []clock.BackupSettings) {
 	for _, d := range c.Databases {
 		if d.Backup == nil {
@@ -127,9 +132,6 @@ func backupSettings(
 			OnlyFailures:   d.Backup.Notify == "failures",
 			Rules:          *services.BackupRules(d),
 			ReadStore:      func(ctx context.Context) (service.StoreContents, error) { return readStore(ctx, d.Name) },
-			KeepBackup: func(ctx context.Context, id backup.ID, reason backup.KeepReason) error {
-				return keep(ctx, d.Name, id, reason)
-			},
 		})
 	}
 	return all

@@ -25,7 +25,7 @@ func TestBackupSettingsFollowEachDatabaseConfiguration(t *testing.T) {
 	all := backupSettings(c, func(_ context.Context, database string) (service.StoreContents, error) {
 		asked = database
 		return service.StoreContents{Backups: []backup.Backup{{}}, SpaceWarning: database + " is full"}, errors.New("away")
-	}, nil)
+	})
 	if len(all) != 3 {
 		t.Fatalf("settings = %+v, want those of 3 databases", all)
 	}

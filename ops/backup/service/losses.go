@@ -2,7 +2,8 @@ package service
 
 import (
 	"context"
-	"slices"
+	"errors"
+	"reflect"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
@@ -10,23 +11,37 @@ import (
 	"github.com/dbbot/dbbot/ops/loss"
 )
 
-// keepBackupsWithLostRows protects the last backups with tables or rows that the newest backup suddenly lacks. Later
-// backups never end that, because their numbers cannot tell new rows from restored ones.
-func (s storeCatalogue) keepBackupsWithLostRows(ctx context.Context, database string) error {
-	backups, err := s.listWithLostTables(ctx, database)
-	if err != nil || len(backups) == 0 {
-		return err
+// UpdateLosses applies steps to the record of a database's losses, and stores what they change. It always protects the
+// last backups with rows that the newest one lacks. Unless the store cannot be read, it returns the updated backups.
+func (s *Service) UpdateLosses(
+	ctx context.Context, database string, steps ...func(*loss.Record),
+) (updated []backup.Backup, err error) {
+	_, o, err := s.openStore(ctx, database)
+	if err != nil {
+		return nil, err
+	}
+	stored, err := o.listWithLostTables(ctx, database)
+	if err != nil {
+		return nil, err
 	}
 
-	losses := backups[0].FindLosses(backups[1:])
-	for _, b := range backups {
-		if reason, isChanged := b.AddLosses(losses[b.ID], time.Now()); isChanged {
-			if err := s.Keep(ctx, b.ID, reason); err != nil {
-				return err
-			}
+	updated = backup.UpdateLosses(stored, time.Now(), steps...)
+	for i, b := range updated {
+		if b.KeepReason != stored[i].KeepReason {
+			err = errors.Join(err, o.Keep(ctx, b.ID, *b.KeepReason))
 		}
 	}
-	return nil
+	if err != nil || len(stored) == 0 || reflect.DeepEqual(stored[0].Expected, updated[0].Expected) {
+		return updated, err
+	}
+
+	storeAnswers := func(expected *backup.ExpectedChanges) { expected.Answers = updated[0].Expected.Answers }
+	return updated, o.UpdateExpectedChanges(ctx, database, storeAnswers)
+}
+
+func (s *Service) keepBackupsWithLostRows(ctx context.Context, database string) error {
+	_, err := s.UpdateLosses(ctx, database, func(*loss.Record) {})
+	return err
 }
 
 // listWithLostTables lists the backups, after it has added the tables to each loss that 0.10 has recorded without them.
@@ -50,7 +65,12 @@ func (s storeCatalogue) listWithLostTables(ctx context.Context, database string)
 			return nil, err
 		}
 
-		if reason, isChanged := b.AddLosses(successor.ListLossesSince(withRows), b.KeepReason.At); isChanged {
+		reason := *b.KeepReason
+		for _, table := range successor.ListLossesSince(withRows) {
+			table.FoundAt = reason.At
+			reason.LostTables = append(reason.LostTables, table)
+		}
+		if len(reason.LostTables) > len(b.KeepReason.LostTables) {
 			if err := s.Keep(ctx, b.ID, reason); err != nil {
 				return nil, err
 			}
@@ -74,86 +94,18 @@ func (s storeCatalogue) releaseExpiredBackups(ctx context.Context, backups []bac
 
 // RecordRestoredTables asks about each lost table whether its rows are back. A loss ends with its last table.
 func (s *Service) RecordRestoredTables(
-	ctx context.Context, database string, isRestored func(kept backup.ID, table loss.LostTable) bool,
+	ctx context.Context, database string, isBack func(loss.Backup, loss.LostTable) bool,
 ) error {
-	_, o, err := s.openStore(ctx, database)
-	if err != nil {
-		return err
-	}
-	backups, err := o.listWithLostTables(ctx, database)
-	if err != nil {
-		return err
-	}
-
-	for _, b := range backups {
-		restored := ops.Filter(b.ListOpenLosses(), func(table loss.LostTable) bool { return isRestored(b.ID, table) })
-		if len(restored) == 0 {
-			continue
-		}
-
-		if err := o.Keep(ctx, b.ID, b.MarkRestored(restored, time.Now())); err != nil {
-			return err
-		}
-	}
-	return nil
+	_, err := s.UpdateLosses(ctx, database, func(record *loss.Record) { record.EndRestored(isBack) })
+	return err
 }
 
-// IntendedChange is a person's answer to the alarm about a database's backups.
-type IntendedChange struct {
-	Database string
-	Newest   backup.ID // at the time of the alarm; the answer says nothing about later losses
-	By       string    // a person's id in Slack
-
-	IsKeyOffline bool // the answer is about the private key, and not about a loss
-	IsRegular    bool // the same tables will shrink again
-	MayRelease   bool // the person alone may decide that the backups from before the loss expire
-}
-
-// AcceptChange ends the losses of an alarm. Their backups stay for 35 days, or until somebody releases them.
-func (s *Service) AcceptChange(ctx context.Context, change IntendedChange) error {
-	_, o, err := s.openStore(ctx, change.Database)
-	if err != nil {
-		return err
-	}
-	if change.IsKeyOffline {
-		markOffline := func(expected *backup.ExpectedChanges) { expected.KeyOfflineAt = time.Now().UTC() }
-		return o.UpdateExpectedChanges(ctx, change.Database, markOffline)
-	}
-
-	backups, err := o.listWithLostTables(ctx, change.Database)
-	if err != nil {
-		return err
-	}
-
-	position := slices.IndexFunc(backups, func(b backup.Backup) bool { return b.ID == change.Newest })
-	if position < 0 {
-		return &ops.Error{Message: "The backups have changed since this alarm.", Hint: "Answer it again in a minute."}
-	}
-
-	now := time.Now()
-	kept := ops.Filter(backups[position+1:], backup.Backup.IsKeptForLoss)
-	err = o.UpdateExpectedChanges(ctx, change.Database, func(expected *backup.ExpectedChanges) {
-		expected.AcceptBackup(backups[position].Started, now)
-		if change.IsRegular {
-			for _, b := range kept {
-				expected.AddShrinking(b.ListOpenLosses(), change.By, now)
-			}
-		}
+// AcceptOfflineKey records an approver's answer that dbbot lacks the private key on purpose.
+func (s *Service) AcceptOfflineKey(ctx context.Context, database string) error {
+	markOffline := func(expected *backup.ExpectedChanges) { expected.KeyOfflineAt = time.Now().UTC() }
+	return s.withStore(ctx, database, func(o storeCatalogue) error {
+		return o.UpdateExpectedChanges(ctx, database, markOffline)
 	})
-	if err != nil {
-		return err
-	}
-
-	next := backup.KeepReason{At: now, By: change.By, Why: "it is the last one before an intended deletion"}
-	if change.MayRelease {
-		next.Until = now.Add(backup.EndedLossTTL)
-	}
-	for _, b := range kept {
-		if err := o.Keep(ctx, b.ID, b.EndLoss(next)); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // WatchTable makes it a loss again if a table shrinks.

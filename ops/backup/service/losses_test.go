@@ -70,6 +70,16 @@ func (l lossFixture) expectState(id backup.ID, want string) {
 	}
 }
 
+func (l lossFixture) answer(newest backup.ID, table loss.TableName, answer loss.Answer) {
+	l.t.Helper()
+	answer.By = "U0LEE"
+	answer.NewestBackup = string(newest)
+	answer.Tables = []loss.TableName{table}
+
+	_, err := l.UpdateLosses(l.t.Context(), l.database.Name, func(record *loss.Record) { record.Accept(answer) })
+	testkit.FailOnError(l.t, err)
+}
+
 const lostOrders = "orders (0, and 20 before)"
 
 func TestNewRowsDoNotEndALossButARestoreDoes(t *testing.T) {
@@ -108,10 +118,8 @@ func TestBackupFromBeforeAnApprovedDeletionStaysUntilItIsReleased(t *testing.T) 
 	deletion := loss.Change{At: time.Now(), Counted: ops.RowBalance{Deleted: map[string]int64{"public.orders": 20}}}
 	f.backUpAfter("DELETE FROM orders")
 
-	stored, _, err := f.List(t.Context(), "orders")
+	_, err := f.UpdateLosses(t.Context(), "orders", func(r *loss.Record) { r.ApplyChanges(loss.Changes{deletion}) })
 	testkit.FailOnError(t, err)
-	reason := backup.ApplyDeletions(stored, loss.Changes{deletion}, time.Now())[full]
-	testkit.FailOnError(t, f.Keep(t.Context(), "orders", full, reason))
 	f.backUpAfter()
 	f.expectState(full, "35 days")
 
@@ -126,7 +134,7 @@ func TestAnswerEndsOnlyTheLossesOfItsAlarm(t *testing.T) {
 	second := f.backUpAfter("DROP TABLE notes")
 	f.backUpAfter("DROP TABLE tags")
 
-	testkit.FailOnError(t, f.AcceptChange(t.Context(), IntendedChange{Database: "orders", Newest: second, By: "U0LEE"}))
+	f.answer(second, "public.notes", loss.Answer{})
 	f.expectState(first, "kept")
 	f.expectState(second, "tags")
 }
@@ -147,8 +155,7 @@ func TestPartitionedTableShrinksRegularlyUntilThatIsTakenBack(t *testing.T) {
 
 	newest := f.backUpAfter(purge)
 	f.expectState(second, "events (300, and 900 before)")
-	answer := IntendedChange{Database: "orders", Newest: newest, By: "U0LEE", IsRegular: true, MayRelease: true}
-	testkit.FailOnError(t, f.AcceptChange(t.Context(), answer))
+	f.answer(newest, "public.events", loss.Answer{IsRegular: true, MayRelease: true})
 	f.expectState(second, "35 days")
 
 	refilled := f.backUpAfter(fill)
@@ -168,7 +175,7 @@ func TestLossOfAnOlderVersionEndsWithARestoreOfItsTables(t *testing.T) {
 	older := backup.KeepReason{At: time.Now(), By: ops.DbbotUser, Why: backup.LossPrefix + lostOrders}
 	testkit.FailOnError(t, f.Keep(t.Context(), "orders", full, older))
 
-	isOrders := func(_ backup.ID, table loss.LostTable) bool { return table.Name == "public.orders" }
+	isOrders := func(_ loss.Backup, table loss.LostTable) bool { return table.Name == "public.orders" }
 	testkit.FailOnError(t, f.RecordRestoredTables(t.Context(), "orders", isOrders))
 	f.expectState(full, "35 days")
 }

@@ -95,7 +95,7 @@ func (s *Service) Restore(
 
 	// With a name, the destination may be any database. If the store fails, the loss only stays open.
 	if err == nil && destination.Name == "" && !leased.Backup.FailedVerification() {
-		_ = s.RecordRestoredTables(ctx, database, func(kept backup.ID, _ loss.LostTable) bool { return kept == id })
+		_ = s.RecordRestoredTables(ctx, database, func(kept loss.Backup, _ loss.LostTable) bool { return kept.ID == string(id) })
 	}
 	return report, err
 }

@@ -228,7 +228,7 @@ func (s *Service) DescribeLowSpace(ctx context.Context, database string, backups
 func (s *Service) Prune(ctx context.Context, database string, needed []backup.ID) (deleted []backup.ID, spared []string, err error) {
 	d, o, err := s.openStore(ctx, database)
 	if err == nil {
-		err = o.keepBackupsWithLostRows(ctx, database)
+		err = s.keepBackupsWithLostRows(ctx, database)
 	}
 	if err != nil {
 		return nil, nil, err

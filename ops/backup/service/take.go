@@ -62,7 +62,7 @@ func (s *Service) TakeBackup(ctx context.Context, database string, origin Origin
 	manifest, err := dump.TakeBackup(ctx, options, progress)
 	if err == nil {
 		// An error is harmless: Prune repeats this step, and deletes nothing if it fails.
-		_ = storeCatalogue{options.Store, options.Catalogue}.keepBackupsWithLostRows(ctx, database)
+		_ = s.keepBackupsWithLostRows(ctx, database)
 	}
 	return manifest, err
 }

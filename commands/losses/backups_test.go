@@ -1,4 +1,4 @@
-package clock
+package losses
 
 import (
 	"strings"
@@ -8,9 +8,14 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/loss"
 	"github.com/dbbot/dbbot/ops/migrate/watched"
-	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/testkit"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
+	"github.com/dbbot/dbbot/ops/testkit/tasktest"
 )
+
+func newBackup(started time.Time) backup.Backup {
+	return backup.Backup{Manifest: backup.Manifest{ID: backup.ID(started.String()), Started: started}}
+}
 
 func TestWatchedMigrationIsBlamedOnlyForDroppedTables(t *testing.T) {
 	shrunk := loss.LostTable{Name: "public.sessions", RowsBefore: 900, Rows: 100}
@@ -32,18 +37,15 @@ func TestWatchedMigrationIsBlamedOnlyForDroppedTables(t *testing.T) {
 		{"dropped table and deleted rows", watched.Migrated, []loss.LostTable{shrunk, dropped}, true},
 		{"emptied table after a reset", watched.Replaced, []loss.LostTable{emptied}, true},
 	} {
-		n := newSchedulerFixture(t)
-		record := watched.Record{Changes: []watched.Change{{Tool: "Knex", Kind: tt.kind, SeenAt: n.now}}}
-		testkit.FailOnError(t, watched.Records.Write(t.Context(), n.fakeStateDB, "orders", record))
+		now := time.Now()
+		tools := Tools{Records: &tasktest.MemoryStore{}}
+		record := watched.Record{Changes: []watched.Change{{Tool: "Knex", Kind: tt.kind, SeenAt: now}}}
+		testkit.FailOnError(t, watched.Records.Write(t.Context(), tools.Records, "orders", record))
 
-		backups := make([]backup.Backup, 2)
-		backups[0].Started = n.now.Add(time.Hour)
-		backups[1].Started = n.now.Add(-time.Hour)
+		backups := []backup.Backup{newBackup(now.Add(time.Hour)), newBackup(now.Add(-time.Hour))}
 		backups[1].KeepReason = &backup.KeepReason{LostTables: tt.tables}
-		check := backupCheck{stateDB: n.fakeStateDB, BackupSettings: BackupSettings{Target: orders}}
-		check.contents.Backups = backups
 
-		alarm := check.describeLosses(t.Context(), problem.BackupUnusual.AbsentFrom("orders"), backups[1:])
+		alarm := pgtest.Must(tools.CheckBackups(t.Context(), "orders", backups, nil))[0]
 		if !alarm.IsOpen() {
 			t.Errorf("%s: got no alarm", tt.name)
 		}

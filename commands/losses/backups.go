@@ -1,0 +1,154 @@
+package losses
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/loss"
+	"github.com/dbbot/dbbot/ops/migrate/watched"
+	"github.com/dbbot/dbbot/ops/problem"
+)
+
+// CheckBackups ends the losses that approved requests explain, and returns a problem for each other one that the
+// backups show. The problem without a time is about what else is unusual. stored is newest first, and open has the
+// database's problems.
+func (t Tools) CheckBackups(
+	ctx context.Context, database string, stored []backup.Backup, open []problem.Problem,
+) ([]problem.Problem, error) {
+	unusual := problem.BackupUnusual.AbsentFrom(database)
+	if len(stored) == 0 {
+		return []problem.Problem{unusual}, nil
+	}
+
+	stored, approvalsErr := t.applyApprovals(ctx, database, stored)
+	if summary := describeAnomalies(database, stored); summary != "" {
+		unusual.Summary = summary
+		unusual.NewestBackup = string(stored[0].ID)
+	}
+
+	record := backup.ReadLosses(stored, time.Now())
+	isShown := func(p problem.Problem) bool { return p.Topic == problem.LostRowsTopic }
+	found := record.GroupByMessage(ops.Map(ops.Filter(open, isShown), newScope))
+
+	var problems []problem.Problem
+	for _, foundAt := range slices.SortedFunc(maps.Keys(found), time.Time.Compare) {
+		p := t.describeLoss(ctx, database, stored, found[foundAt])
+		p.LossFoundAt = foundAt
+		if foundAt.IsZero() { // an older version has raised its alarm
+			unusual = p
+		} else {
+			problems = append(problems, p)
+		}
+	}
+
+	unusual.Summary = answer.JoinNonEmpty(" ", unusual.Summary, backup.DescribeWrongClock(stored))
+	return append(problems, unusual), approvalsErr
+}
+
+// applyApprovals comes before the alarm, because a backup records every loss: it may be taken without the requests at
+// hand. If they cannot be read, the losses stay open.
+func (t Tools) applyApprovals(ctx context.Context, database string, stored []backup.Backup) ([]backup.Backup, error) {
+	var since time.Time
+	stored = backup.UpdateLosses(stored, time.Now(), func(r *loss.Record) { since = r.FindOldestComparedLoss() })
+	if since.IsZero() {
+		return stored, nil
+	}
+
+	changes, err := t.readChanges(ctx, database, since)
+	if err != nil {
+		return stored, err
+	}
+
+	// Only the second step finds that returned rows are missing again.
+	apply := func(record *loss.Record) { record.ApplyChanges(changes) }
+	updated, err := t.Store.UpdateLosses(ctx, database, apply, apply)
+	if len(updated) == 0 {
+		return stored, err
+	}
+	return updated, err
+}
+
+// describeAnomalies returns "" if the newest backup is like those before it, or if a loss explains the difference.
+func describeAnomalies(database string, stored []backup.Backup) string {
+	anomalies := backup.DescribeAnomalies(stored[0], stored[1:])
+	if len(anomalies) == 0 || slices.ContainsFunc(stored[1:], backup.Backup.IsKeptForLoss) {
+		return ""
+	}
+
+	const pause = "Until backups are normal again, none is deleted automatically."
+	return fmt.Sprintf("The latest backup of %s is unusual. %s %s", database, strings.Join(anomalies, " "), pause)
+}
+
+// describeLoss takes the backups that have the rows of one loss.
+func (t Tools) describeLoss(
+	ctx context.Context, database string, stored []backup.Backup, kept []loss.Backup,
+) problem.Problem {
+	p := problem.BackupUnusual.AbsentFrom(database)
+	p.Topic = problem.LostRowsTopic
+	p.NewestBackup = string(stored[0].ID)
+	p.Fix = "Restore the rows. If the deletion was intended, an approver can close this alarm."
+
+	for _, b := range kept {
+		keeping := "dbbot keeps the backup from " + ops.Time(b.Started).Verbatim() + ", which has that data."
+		cause := t.describeCause(ctx, database, b, backup.FindSuccessor(stored, backup.ID(b.ID)).Started)
+		p.Summary = answer.JoinNonEmpty(" ", p.Summary, describeLostTables(b), keeping, cause)
+		for _, table := range b.Lost {
+			p.LostTables = append(p.LostTables, string(table.Name))
+		}
+	}
+	p.LostTables = slices.Compact(slices.Sorted(slices.Values(p.LostTables)))
+
+	if offered, isFound := loss.ChooseBackup(kept, nil); isFound {
+		look := command.RewindLookInfo.Call(offered.ID, database)
+		p.Suggestion = &ops.Suggestion{Name: command.ViewPastDataButtonName, Call: look}
+	}
+	return p
+}
+
+// describeCause returns a sentence about a watched migration between a backup and the next one, or "".
+// An active team migrates between most backups. So only a reset may explain rows that a remaining table has lost.
+func (t Tools) describeCause(ctx context.Context, database string, kept loss.Backup, next time.Time) string {
+	change, isFound := t.findWatchedMigration(ctx, database, kept.Started, next)
+	hasDroppedTable := slices.ContainsFunc(kept.Lost, func(table loss.LostTable) bool { return table.IsDropped })
+	mayExplainLoss := hasDroppedTable || change.Kind == watched.Replaced
+	if !isFound || !mayExplainLoss {
+		return ""
+	}
+	return "Possible cause: " + change.DescribeWithTime() + "."
+}
+
+const maxCountedLostTables = 3
+
+func describeLostTables(kept loss.Backup) string {
+	if len(kept.Lost) == 0 {
+		return answer.Capitalize(kept.UnnamedLoss) + "."
+	}
+
+	var facts, further []string
+	for i, table := range kept.Lost {
+		name := ops.PrintableName(table.Name.Short())
+		switch {
+		case i >= maxCountedLostTables:
+			further = append(further, name)
+		case table.IsDropped:
+			facts = append(facts, name+" is gone")
+		default:
+			before := answer.FormatGroupedCount(table.RowsBefore, "row")
+			facts = append(facts, name+" went from "+before+" to "+answer.GroupThousands(table.Rows))
+		}
+	}
+
+	text := "The table " + strings.Join(facts, ", ") + "."
+	if len(further) == 0 {
+		return text
+	}
+	return text + " Rows are also lost in " + joinTables(further, problem.MaxNamedLostTables-len(facts)) + "."
+}
