@@ -173,7 +173,6 @@ func (e *evaluator) updateAlarm(open *openAlarm, observation problem.Problem) {
 			e.markIncidentChanged(open.incident.ID) // the message says that the problem has disappeared
 		}
 		e.showNewSeverity(open, observation)
-		e.notifyOfFurtherLoss(open, observation)
 		observation.Since = open.Since
 		open.Problem, open.LastSeenAt, open.GoodSince = observation, e.now, nil
 		return
@@ -235,7 +234,7 @@ func (e *evaluator) assignToIncident(a Alarm) {
 	}
 
 	e.raised = append(e.raised, a)
-	if e.followsOtherWipe(a) {
+	if e.followsOtherLoss(a) {
 		e.startIncident(a, channel)
 		return
 	}

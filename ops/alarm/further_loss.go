@@ -6,25 +6,13 @@ import (
 	"github.com/dbbot/dbbot/ops/problem"
 )
 
-// notifyOfFurtherLoss tells people that another table has lost rows. The alarm about a loss can stay open for weeks,
-// and Slack tells nobody that its message has changed.
-func (e *evaluator) notifyOfFurtherLoss(open *openAlarm, observation problem.Problem) {
-	isNew := func(table string) bool { return !slices.Contains(open.LostTables, table) }
-	areTablesKnown := len(open.LostTables) > 0 // an older instance drops them
-	if !areTablesKnown || !slices.ContainsFunc(observation.LostTables, isNew) {
-		return
-	}
-
-	open.incident.restartNotifications(e.now)
-	e.updateKinds[open.incident.ID] = IncidentWorsened
-}
-
-// followsOtherWipe reports whether the alarm is about lost data, and its database has or recently had another such
+// followsOtherLoss reports whether the alarm is about lost data, and its database has or recently had another such
 // loss. It then needs its own message, because people's answers to the other loss say nothing about this one.
-func (e *evaluator) followsOtherWipe(a Alarm) bool {
-	isOtherWipe := func(b Alarm) bool { return b.Kind == a.Kind && b.Database == a.Database && !a.isSameProblem(b) }
-	hasOtherWipe := func(i Incident) bool { return slices.ContainsFunc(i.Alarms, isOtherWipe) }
-	return a.Kind == problem.DataWiped && slices.ContainsFunc(slices.Concat(e.Open, e.RecentlyEnded), hasOtherWipe)
+func (e *evaluator) followsOtherLoss(a Alarm) bool {
+	isLoss := func(b Alarm) bool { return b.Kind == problem.DataWiped || b.Topic == problem.LostRowsTopic }
+	isOtherLoss := func(b Alarm) bool { return isLoss(b) && b.Database == a.Database && !a.isSameProblem(b) }
+	hasOtherLoss := func(i Incident) bool { return slices.ContainsFunc(i.Alarms, isOtherLoss) }
+	return isLoss(a) && slices.ContainsFunc(slices.Concat(e.Open, e.RecentlyEnded), hasOtherLoss)
 }
 
 // startIncident gives an alarm a message of its own.

@@ -1,33 +1,52 @@
 package alarm
 
 import (
-	"strings"
 	"testing"
+	"time"
 
 	"github.com/dbbot/dbbot/ops/problem"
 )
 
-func TestOpenAlarmAboutALossNotifiesOfEachFurtherTable(t *testing.T) {
-	lose := func(tables []string) problem.Problem {
-		p := withProblem("shop", problem.BackupUnusual)
-		p.LostTables = tables
-		return p
+func TestFurtherLossBeginsItsOwnIncident(t *testing.T) {
+	wipe := withProblem("shop", problem.DataWiped) // without a time, as an older version has stored it
+	shrunk := withProblem("shop", problem.BackupUnusual)
+	shrunk.Topic = problem.LostRowsTopic
+
+	for _, first := range []problem.Problem{wipe, shrunk} {
+		for _, second := range []problem.Problem{wipe, shrunk} {
+			t.Run(string(first.Kind+" "+second.Kind), func(t *testing.T) { expectOwnIncident(t, first, second) })
+		}
+	}
+}
+
+func expectOwnIncident(t *testing.T, first, second problem.Problem) {
+	now := time.Date(2026, 11, 22, 12, 0, 0, 0, time.UTC)
+	check := func(state State, observations ...problem.Problem) Evaluation {
+		return state.Evaluate(CheckResult{
+			Observations: observations,
+			IsWatched:    func(string, problem.Kind) bool { return true },
+			ChannelOf:    func(string) string { return "C0ORDERS" },
+			NewToken:     func() string { return "token" },
+		}, now)
 	}
 
-	for name, tt := range map[string]struct {
-		before, after []string
-		isWorse       bool
-	}{
-		"another table":           {[]string{"log"}, []string{"log", "orders"}, true},
-		"the same table":          {[]string{"log"}, []string{"log"}, false},
-		"one table is restored":   {[]string{"log", "orders"}, []string{"log"}, false},
-		"after an older instance": {nil, []string{"log"}, false},
-	} {
-		alarms := newAlarmTest()
-		alarms.evaluate(lose(tt.before))
+	second.LossFoundAt = now
 
-		if got := alarms.evaluate(lose(tt.after)); strings.Contains(got, string(IncidentWorsened)) != tt.isWorse {
-			t.Errorf("%s: got %q, want a notification: %t", name, got, tt.isWorse)
-		}
+	open := check(State{}, first).State
+	acknowledged, _, _ := open.Acknowledge("token", Response{At: now})
+	snoozed, _, _ := open.Snooze("token", Response{At: now}, time.Hour)
+
+	for name, state := range map[string]State{
+		"open":              open,
+		"acknowledged":      acknowledged,
+		"snoozed":           snoozed,
+		"snoozed and ended": check(snoozed, withoutProblem("shop", first.Kind)).State,
+	} {
+		t.Run(name, func(t *testing.T) {
+			updates := check(state, second).Updates
+			if len(updates) != 1 || updates[0].Kind != IncidentBegan {
+				t.Errorf("updates = %+v, want a new incident", updates)
+			}
+		})
 	}
 }
