@@ -21,7 +21,7 @@ func (d DatabaseBackups) offerCopyButton() answer.Button {
 // addLoss names the data that the newest backups lack. The database must have a backup.
 func (d DatabaseBackups) addLoss(short *answer.View) {
 	offered, loss := backup.ChooseBackupToOffer(d.Backups)
-	if loss == "" {
+	if loss == "" || offered.ID == d.Newest().ID {
 		return
 	}
 

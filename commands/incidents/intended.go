@@ -48,21 +48,19 @@ func listAnswers(a alarm.Alarm) []answer.Button {
 	}
 	headline := alarmGroup{a}.headline()
 
-	if a.Kind.Definition().MayBeIntended {
-		return []answer.Button{
-			newButton(Intended, "Was this intended?", headline+". dbbot stops reporting that, and repairs nothing."),
-		}
+	var buttons []answer.Button
+	switch {
+	case a.Kind.Definition().MayBeIntended:
+		text := headline + ". dbbot stops reporting that, and repairs nothing."
+		buttons = append(buttons, newButton(Intended, "Was this intended?", text))
+	case a.Topic == problem.LostRowsTopic && a.NewestBackup != "":
+		text := headline + ". dbbot restores nothing. The backup with the data stays for at least 35 days."
+		buttons = append(buttons, newButton(IntendedThisTime, "Was this intended?", text))
+	case a.NewestBackup != "":
+		text := headline + ". dbbot takes this backup as the usual one."
+		buttons = append(buttons, newButton(IntendedThisTime, "Was this intended?", text))
 	}
-	if a.NewestBackup == "" {
-		return nil
-	}
-
-	effect := "dbbot takes this backup as the usual one."
-	if a.Topic == problem.LostRowsTopic {
-		effect = "dbbot restores nothing. The backup with the data stays for at least 35 days."
-	}
-	buttons := []answer.Button{newButton(IntendedThisTime, "Was this intended?", headline+". "+effect)}
-	if len(a.LostTables) == 0 || len(a.LostTables) > problem.MaxNamedLostTables {
+	if a.NewestBackup == "" || len(a.LostTables) == 0 || len(a.LostTables) > problem.MaxNamedLostTables {
 		return buttons
 	}
 

@@ -51,6 +51,7 @@ func (t Tools) readChanges(ctx context.Context, database string, since time.Time
 		} else if r.State == approval.Succeeded || r.State == approval.Interrupted {
 			change.MayReturnRows = slices.Contains(returningCommands, r.Command)
 		}
+		change.HasRestoredBackup = r.Command == command.RestoreOverInfo.Path && r.State == approval.Succeeded
 		changes = append(changes, change)
 	}
 

@@ -2,6 +2,7 @@ package losses
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -28,6 +29,7 @@ func (t Tools) CheckBackups(
 		return []problem.Problem{unusual}, nil
 	}
 
+	live, recordErr := Records.Read(ctx, t.Records, database) // before the store, which an answer changes first
 	stored, approvalsErr := t.applyApprovals(ctx, database, stored)
 	if summary := describeAnomalies(database, stored); summary != "" {
 		unusual.Summary = summary
@@ -35,6 +37,7 @@ func (t Tools) CheckBackups(
 	}
 
 	record := backup.ReadLosses(stored, time.Now())
+	record.Live = live.Value.Contents
 	isShown := func(p problem.Problem) bool { return p.Topic == problem.LostRowsTopic }
 	found := record.GroupByMessage(ops.Map(ops.Filter(open, isShown), newScope))
 
@@ -50,7 +53,7 @@ func (t Tools) CheckBackups(
 	}
 
 	unusual.Summary = answer.JoinNonEmpty(" ", unusual.Summary, backup.DescribeWrongClock(stored))
-	return append(problems, unusual), approvalsErr
+	return append(problems, unusual), errors.Join(recordErr, approvalsErr)
 }
 
 // applyApprovals comes before the alarm, because a backup records every loss: it may be taken without the requests at

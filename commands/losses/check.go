@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/loss"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres"
@@ -46,6 +47,7 @@ func (t Tools) CheckLosses(ctx context.Context, status postgres.Status, watchesD
 	source := fmt.Sprint(status.ServerAddress, "/", status.Server.Value.Database, " ", tool)
 
 	var next Record
+	var newest backup.ID
 	var contentsErr, rolesErr error
 	err := Records.Update(ctx, t.Records, database, func(record *Record, now time.Time) {
 		if record.Source != source {
@@ -56,7 +58,7 @@ func (t Tools) CheckLosses(ctx context.Context, status postgres.Status, watchesD
 		next = Record{Source: source}
 		next.Roles, rolesErr = t.compareRoles(ctx, status, record.Roles, readAt)
 		if watchesData {
-			next.Contents, contentsErr = t.compareContents(ctx, status, record.Contents, readAt)
+			next.Contents, newest, contentsErr = t.checkContents(ctx, status, record.Contents, readAt)
 		}
 
 		*record = next
@@ -70,16 +72,46 @@ func (t Tools) CheckLosses(ctx context.Context, status postgres.Status, watchesD
 	}
 
 	results := ops.Map(next.Contents.ListWipes(), func(wipe loss.Wipe) problem.Problem {
-		return t.describeWipe(ctx, database, wipe)
+		return t.describeWipe(ctx, database, wipe, newest)
 	})
 	results = append(results, describeRoles(database, next.Roles))
 	return Result{Problems: results, Dropped: next.Contents.Dropped}, errors.Join(contentsErr, rolesErr)
 }
 
-// compareContents returns the earlier contents if an error prevents the decision.
-func (t Tools) compareContents(
+// checkContents returns the earlier contents if an error prevents the decision. While a wipe is open, it also returns
+// the newest backup, if there is one.
+func (t Tools) checkContents(
 	ctx context.Context, status postgres.Status, earlier loss.Contents, at time.Time,
-) (_ loss.Contents, err error) {
+) (next loss.Contents, newest backup.ID, _ error) {
+	database := status.Target.Database
+	now, err := t.readContents(ctx, status, earlier, at)
+	if err != nil {
+		return earlier, "", err
+	}
+
+	if limits := earlier.PlanCounts(now); len(limits) > 0 {
+		now.Counts, err = t.countRows(ctx, database, limits)
+	}
+	next = earlier.Compare(now)
+	if err != nil && !next.HasWipeFoundAt(at) {
+		return earlier, "", err
+	}
+	if next.Wipe == nil {
+		return next, "", nil
+	}
+
+	changes, changesErr := t.readChanges(ctx, database, next.Wipe.LastGoodAt)
+	backups, err := t.updateLosses(ctx, database, &next, func(record *loss.Record) { record.ApplyCheck(now, changes) })
+	if len(backups) > 0 {
+		newest = backups[0].ID
+	}
+	return next, newest, errors.Join(changesErr, err)
+}
+
+// readContents reads more than the estimates only if something seems to be missing.
+func (t Tools) readContents(
+	ctx context.Context, status postgres.Status, earlier loss.Contents, at time.Time,
+) (_ loss.Reading, err error) {
 	database := status.Target.Database
 
 	now := loss.Reading{At: at}
@@ -92,37 +124,20 @@ func (t Tools) compareContents(
 	}
 
 	now.Estimates, err = t.estimateRows(ctx, database, earlier.ListTables())
-	if err != nil {
-		return earlier, err
-	}
-
 	since, isSuspected := earlier.FindSuspicion(now)
-	if !isSuspected {
-		return earlier.Compare(now), nil
+	if err != nil || !isSuspected {
+		return now, err
 	}
 
 	if now.Watched != nil { // a migration may have ended between the status and the estimates
 		now.Watched, err = t.readWatchedHistories(ctx, database)
 		if err != nil {
-			return earlier, err
+			return now, err
 		}
 	}
 
 	now.Changes, err = t.readChanges(ctx, database, since)
-	if err != nil {
-		return earlier, err
-	}
-
-	if limits := earlier.PlanCounts(now); len(limits) > 0 {
-		now.Counts, err = t.countRows(ctx, database, limits)
-	}
-
-	next := earlier.Compare(now)
-	if err != nil && !next.HasWipeFoundAt(at) {
-		return earlier, err
-	}
-
-	return next, nil
+	return now, err
 }
 
 // compareRoles returns the earlier roles if an error prevents the decision.

@@ -30,7 +30,8 @@ func TestRollbackBehindNewMigrationsIsFoundAfterAFailedRead(t *testing.T) {
 		status.MigrationHistory.Value = pgtest.Must(history.AllTools{}.Read(t.Context(), conn))
 		return status
 	}
-	good := pgtest.Must(tools.compareContents(t.Context(), readStatus(), loss.Contents{}, time.Now()))
+	good, _, err := tools.checkContents(t.Context(), readStatus(), loss.Contents{}, time.Now())
+	testkit.FailOnError(t, err)
 
 	clustertest.Exec(t, url,
 		`DELETE FROM django_migrations WHERE name = '0002'; DROP TABLE "User's %s", events`,
@@ -38,13 +39,14 @@ func TestRollbackBehindNewMigrationsIsFoundAfterAFailedRead(t *testing.T) {
 	status := readStatus()
 
 	pgtest.Must(conn.Exec(t.Context(), "BEGIN; LOCK django_migrations"))
-	next, err := tools.compareContents(t.Context(), status, good, time.Now())
+	next, _, err := tools.checkContents(t.Context(), status, good, time.Now())
 	if !connect.IsLockTimeout(err) || len(next.Dropped.Tables) > 0 {
 		t.Errorf("with a locked history: dropped = %+v, error = %v, want only a lock timeout", next.Dropped, err)
 	}
 
 	pgtest.Must(conn.Exec(t.Context(), "ROLLBACK"))
-	next = pgtest.Must(tools.compareContents(t.Context(), status, next, time.Now()))
+	next, _, err = tools.checkContents(t.Context(), status, next, time.Now())
+	testkit.FailOnError(t, err)
 	if next.Wipe == nil || len(next.Wipe.Tables) != 2 {
 		t.Errorf("at the next check: wipe = %+v, want one of two tables", next.Wipe)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/loss"
 	"github.com/dbbot/dbbot/ops/migrate/watched"
 	"github.com/dbbot/dbbot/ops/postgres"
@@ -22,7 +23,7 @@ const (
 	maxTableRunes  = 140 // enough for a quoted name with its schema
 )
 
-func (t Tools) describeWipe(ctx context.Context, database string, wipe loss.Wipe) problem.Problem {
+func (t Tools) describeWipe(ctx context.Context, database string, wipe loss.Wipe, newest backup.ID) problem.Problem {
 	p := problem.DataWiped.AbsentFrom(database)
 	p.LossFoundAt = wipe.FoundAt
 
@@ -44,6 +45,11 @@ func (t Tools) describeWipe(ctx context.Context, database string, wipe loss.Wipe
 	p.Summary = strings.Join(facts, ". ")
 	p.Since = wipe.LastGoodAt
 	p.EmptiedTables = ops.Map(wipe.Tables, func(table loss.Table) string { return table.SQLName })
+	p.LostTables = ops.Map(wipe.Tables, func(table loss.Table) string { return string(table.Name()) })
+	if !wipe.HasLostHistory { // which is never regular
+		p.NewestBackup = string(newest)
+	}
+
 	p.Fix = "Stop what deleted the data, such as tests that use this database. Then restore it."
 	if wipe.UnorderedTool != "" {
 		p.Topic = problem.UnorderedMigrationTopic

@@ -75,6 +75,8 @@ func (f *fakeRestores) FindUnsavedRows(context.Context, string, restore.Retained
 	return restore.UnsavedRows{}
 }
 
+func (f *fakeRestores) RecordRestore(context.Context, string, time.Time) error { return nil }
+
 func (f *fakeRestores) CheckLiveReplaceable(context.Context, string) error { return f.replaceableErr }
 
 func (f *fakeRestores) UndoRestore(_ context.Context, database, replaced string, _ service.Origin, _ ops.Progress) (restore.Report, error) {

@@ -20,7 +20,13 @@ func findLastGoodTime(stored []backup.Backup, wipe problem.Problem) time.Time {
 	if !wipe.LossFoundAt.IsZero() {
 		stored = ops.Filter(stored, func(b backup.Backup) bool { return b.Started.Before(wipe.LossFoundAt) })
 	}
-	return backup.FindLastTimeWithRows(stored, wipe.Since, ops.Map(wipe.EmptiedTables, loss.ParseTableName))
+
+	known := backup.ReadLosses(stored, time.Now()).Backups
+	kept, _ := loss.ChooseBackup(known, ops.Map(wipe.EmptiedTables, loss.ParseTableName))
+	if kept.Started.After(wipe.Since) {
+		return kept.Started
+	}
+	return wipe.Since
 }
 
 // listWantedStates returns what to look for: the typed time, else the time before each open loss, else the present.

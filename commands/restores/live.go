@@ -164,6 +164,9 @@ func (t Tools) backUpIfNeededAndRewindLive(ctx context.Context, request approval
 	if err := provider.RestoreInPlace(ctx, plan.Point, copyName, func(phase string) { progress(phase, 0, 0) }); err != nil {
 		return failureView, err
 	}
+	if t.Databases[plan.Alias].Backups != nil {
+		_ = t.Restores.RecordRestore(ctx, plan.Alias, plan.Point.At) // if the store fails, the loss only stays open
+	}
 
 	view := plan.rewoundView(retained)
 	t.addUndoneToResult(ctx, &view, plan.Alias, replaced)

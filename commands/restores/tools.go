@@ -4,6 +4,7 @@ package restores
 
 import (
 	"context"
+	"time"
 
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
@@ -41,6 +42,8 @@ type Restorer interface {
 		ctx context.Context, database string, id backup.ID, to service.Destination, origin service.Origin,
 		progress ops.Progress,
 	) (restore.Report, error)
+	// RecordRestore ends the losses that the provider has repaired, with its data from some time.
+	RecordRestore(ctx context.Context, database string, from time.Time) error
 	// ListReplacedDatabases lists the databases that a restore has replaced, the newest first. ListInspectionCopies
 	// lists the copies that rewind look has made.
 	ListReplacedDatabases(

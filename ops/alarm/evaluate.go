@@ -216,7 +216,7 @@ func (e *evaluator) raiseAlarmIfDue(observation problem.Problem) {
 	}
 
 	switch {
-	case !observation.IsOpen():
+	case !observation.IsOpen(), e.wasJustAnswered(a):
 	case e.now.Sub(a.FirstSeenAt) < max(observation.Kind.Definition().RaiseDelay, observation.RaiseDelay):
 		e.Pending = append(e.Pending, a)
 	default:

@@ -1,6 +1,11 @@
 package alarm
 
-import "github.com/dbbot/dbbot/ops/problem"
+import (
+	"slices"
+	"time"
+
+	"github.com/dbbot/dbbot/ops/problem"
+)
 
 // CloseAsIntended ends the alarm of a problem at once. Its check must stop reporting it.
 func (state State) CloseAsIntended(p problem.Problem, response Response) Evaluation {
@@ -12,4 +17,13 @@ func (state State) CloseAsIntended(p problem.Problem, response Response) Evaluat
 	}
 
 	return e.buildEvaluation()
+}
+
+// wasJustAnswered keeps a check from reporting a loss again while its answer is being stored.
+func (e *evaluator) wasJustAnswered(a Alarm) bool {
+	isAnswered := func(b Alarm) bool {
+		return a.isSameProblem(b) && b.IntendedBy.User != "" && e.now.Sub(*b.GoodSince) < time.Minute
+	}
+	hasAnswer := func(i Incident) bool { return slices.ContainsFunc(i.Alarms, isAnswered) }
+	return !a.LossFoundAt.IsZero() && slices.ContainsFunc(slices.Concat(e.Open, e.RecentlyEnded), hasAnswer)
 }

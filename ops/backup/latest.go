@@ -96,39 +96,6 @@ func (e EarlierLoss) IsAmbiguous() bool {
 	return e.Age < recentLossTTL && e.HasNewerLoss && !e.IsRepaired
 }
 
-// FindLastTimeWithRows returns the start of the last backup that is newer than goodAt, and still has the rows of the
-// tables that were emptied afterwards. Without one, it returns goodAt. backups are newest first.
-func FindLastTimeWithRows(backups []Backup, goodAt time.Time, emptied []loss.TableName) time.Time {
-	var previous Backup
-	for _, b := range slices.Backward(backups) {
-		switch {
-		case !b.Started.After(goodAt):
-		case b.isKeptForLossOf(emptied):
-			return b.Started
-		case previous.ID != "" && b.hasRowsIn(emptied) && len(b.ListLossesSince(previous)) == 0:
-			goodAt = b.Started
-		default:
-			return goodAt
-		}
-		previous = b
-	}
-	return goodAt
-}
-
-// isKeptForLossOf is false for a backup that is kept only for other tables. It may be from after this loss.
-func (b Backup) isKeptForLossOf(tables []loss.TableName) bool {
-	lost := b.ListOpenLosses()
-	if len(lost) == 0 || len(tables) == 0 {
-		return b.IsKeptForLoss()
-	}
-	return slices.ContainsFunc(lost, func(table loss.LostTable) bool { return slices.Contains(tables, table.Name) })
-}
-
-func (b Backup) hasRowsIn(tables []loss.TableName) bool {
-	counts := b.countRows(b, nil)
-	return len(tables) > 0 && !slices.ContainsFunc(tables, func(name loss.TableName) bool { return counts[name].rows == 0 })
-}
-
 // FindBackupBeforeLossOrDrop is FindBackupBeforeLoss, but also finds the backup before a migration of dbbot that has
 // dropped tables. That is no loss which needs an alarm, but people may regret it.
 func FindBackupBeforeLossOrDrop(backups []Backup, chosen ID) (earlier Backup, lacked string) {

@@ -92,6 +92,10 @@ func ReadLosses(backups []Backup, now time.Time) loss.Record {
 	for _, b := range backups {
 		known := loss.Backup{ID: string(b.ID), Started: b.Started, Lost: slices.Clone(b.listLosses())}
 		known.IsCompared = b.PassedVerification() && slices.ContainsFunc(compared, func(c Backup) bool { return c.ID == b.ID })
+		known.Rows = map[loss.TableName]int64{}
+		for name, count := range b.countRows(b, nil) {
+			known.Rows[name] = count.rows
+		}
 		known.IsDamaged = b.FailedVerification()
 		if b.IsKeptForLoss() && len(b.ListOpenLosses()) == 0 {
 			known.UnnamedLoss = b.DescribeLoss()

@@ -9,7 +9,8 @@ import (
 // renames has the new names of tables by their old ones. A partition stands for its root.
 type renames map[loss.TableName]loss.TableName
 
-func (t Table) countedName() loss.TableName {
+// CountedName is the name under which its rows count.
+func (t Table) CountedName() loss.TableName {
 	return cmp.Or(loss.TableName(t.PartitionOf), t.tableName())
 }
 
@@ -22,15 +23,15 @@ func (b Backup) findRenames(newer Backup) renames {
 
 	namesByOID := map[uint32]loss.TableName{}
 	for _, t := range newer.Contents.Tables {
-		namesByOID[t.SourceOID] = t.countedName()
+		namesByOID[t.SourceOID] = t.CountedName()
 	}
 	oldNames, newNames := b.collectCountedNames(), newer.collectCountedNames()
 
 	found := renames{}
 	for _, t := range b.Contents.Tables {
 		name, exists := namesByOID[t.SourceOID]
-		if t.SourceOID != 0 && exists && !newNames[t.countedName()] && !oldNames[name] {
-			found[t.countedName()] = name
+		if t.SourceOID != 0 && exists && !newNames[t.CountedName()] && !oldNames[name] {
+			found[t.CountedName()] = name
 		}
 	}
 	return found
@@ -39,7 +40,7 @@ func (b Backup) findRenames(newer Backup) renames {
 func (b Backup) collectCountedNames() map[loss.TableName]bool {
 	names := map[loss.TableName]bool{}
 	for _, t := range b.Contents.Tables {
-		names[t.countedName()] = true
+		names[t.CountedName()] = true
 	}
 	return names
 }

@@ -6,9 +6,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/loss"
 )
 
 var firstNight = time.Date(2026, 12, 1, 3, 0, 0, 0, time.UTC)
@@ -60,28 +57,5 @@ func TestOIDsOfAnotherServerShowNoRename(t *testing.T) {
 
 	if got := describeLossesOfNewest(backups); got != "notes" {
 		t.Errorf("losses = %q, want notes", got)
-	}
-}
-
-func TestBackupShortlyBeforeAWipeCountsAsGood(t *testing.T) {
-	goodAt, secondNight := firstNight.Add(time.Hour), firstNight.AddDate(0, 0, 1)
-	for _, tt := range []struct {
-		second string
-		isKept bool
-		want   time.Time
-	}{
-		{"notes 7 725", true, secondNight},
-		{"notes 7 725", false, secondNight},
-		{"notes 7 0", false, goodAt},
-		{"notes 7 5", false, goodAt},
-	} {
-		backups := newBackupsWithOIDs("notes 7 600", tt.second, "notes 7 5")
-		if tt.isKept {
-			backups[1].KeepReason = &KeepReason{By: ops.DbbotUser}
-		}
-
-		if got := FindLastTimeWithRows(backups, goodAt, []loss.TableName{"public.notes"}); !got.Equal(tt.want) {
-			t.Errorf("%+v: time = %v", tt, got)
-		}
 	}
 }

@@ -18,23 +18,32 @@ type Answer struct {
 	MayRelease bool // the person alone may decide that the backups from before the loss expire
 }
 
-// Accept ends the loss of the tables that an answer's message has shown. Other losses stay open.
+// Accept ends the loss of the tables that an answer's message has shown, for both detectors. Other losses stay open.
 func (r *Record) Accept(answer Answer) {
+	newest, _ := ops.Find(r.Backups, func(b Backup) bool { return b.ID == answer.NewestBackup })
+	isCovered := func(b Backup, table LostTable) bool {
+		if answer.IsWipe {
+			return slices.Contains(answer.Tables, table.Name) && r.belongsToWipe(b, table, answer.FoundAt)
+		}
+		return answer.includes(table) && b.Started.Before(newest.Started)
+	}
+
+	covered := ops.Map(answer.Tables, func(name TableName) LostTable { return LostTable{Name: name} })
+	end := End{By: answer.By, Why: "it is the last one before an intended deletion", NeedsRelease: !answer.MayRelease}
+	for b, table := range r.listTables() {
+		if table.IsOpen() && isCovered(*b, *table) {
+			table.ApprovedAt = r.Now.UTC()
+			b.End = end
+			covered = append(covered, *table)
+		}
+	}
+	if answer.IsRegular {
+		r.Answers.addShrinking(covered, answer.By, r.Now)
+	}
+
 	if answer.IsWipe {
 		r.Live = r.Live.forgetWipe(answer.FoundAt)
 		return
-	}
-
-	newest, _ := ops.Find(r.Backups, func(b Backup) bool { return b.ID == answer.NewestBackup })
-	end := End{By: answer.By, Why: "it is the last one before an intended deletion", NeedsRelease: !answer.MayRelease}
-	for b, table := range r.listTables() {
-		if table.IsOpen() && answer.includes(*table) && b.Started.Before(newest.Started) {
-			table.ApprovedAt = r.Now.UTC()
-			b.End = end
-			if answer.IsRegular {
-				r.Answers.addShrinking(*table, answer.By, r.Now)
-			}
-		}
 	}
 
 	r.Answers.AcceptBackup(newest.Started, r.Now)
@@ -72,12 +81,14 @@ func (a *Answers) AcceptBackup(started, now time.Time) {
 	}
 }
 
-// addShrinking records that a loss happens regularly.
-func (a *Answers) addShrinking(table LostTable, by string, now time.Time) {
-	if !a.Covers(table) {
-		a.RemoveShrinking(table.Name)
-		added := ShrinkingTable{Name: table.Name, IsDropped: table.IsDropped, At: now.UTC(), By: by}
-		a.Shrinking = append(a.Shrinking, added)
+// addShrinking records that these losses happen regularly.
+func (a *Answers) addShrinking(tables []LostTable, by string, now time.Time) {
+	for _, table := range tables {
+		if !a.Covers(table) {
+			a.RemoveShrinking(table.Name)
+			added := ShrinkingTable{Name: table.Name, IsDropped: table.IsDropped, At: now.UTC(), By: by}
+			a.Shrinking = append(a.Shrinking, added)
+		}
 	}
 }
 

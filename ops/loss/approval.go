@@ -17,10 +17,11 @@ func (a Approved) Add(b Approved) Approved {
 
 // Change is what an approved request has done to the data.
 type Change struct {
-	At            time.Time // its end, or the present if it still runs
-	Counted       ops.RowBalance
-	MayRemove     Approved
-	MayReturnRows bool // it has not counted them
+	At                time.Time // its end, or the present if it still runs
+	Counted           ops.RowBalance
+	MayRemove         Approved
+	MayReturnRows     bool // it has not counted them
+	HasRestoredBackup bool
 }
 
 // Changes has the oldest first.

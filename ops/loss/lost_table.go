@@ -37,6 +37,10 @@ func (l LostTable) IsApproved() bool { return !l.ApprovedAt.IsZero() && l.Restor
 // IsOpen reports whether the loss still needs a restore or an answer.
 func (l LostTable) IsOpen() bool { return l.ApprovedAt.IsZero() && l.RestoredAt.IsZero() }
 
+func (l LostTable) hasEndedBefore(at time.Time) bool {
+	return !l.IsOpen() && l.ApprovedAt.Before(at) && l.RestoredAt.Before(at)
+}
+
 func (l LostTable) hasSameName(other LostTable) bool { return l.Name == other.Name }
 
 // Explains reports whether new evidence shows only rows that are gone on purpose.

@@ -26,8 +26,9 @@ type Record struct {
 type Backup struct {
 	ID         string
 	Started    time.Time
-	IsCompared bool // it is one of the verified backups that say what is usual
-	IsDamaged  bool // it has failed its verification
+	Rows       map[TableName]int64 // without the tables that it leaves out
+	IsCompared bool                // it is one of the verified backups that say what is usual
+	IsDamaged  bool                // it has failed its verification
 
 	Lost        []LostTable // whose rows it is kept for
 	UnnamedLoss string      // describes a loss that 0.10 has recorded without its tables
@@ -59,7 +60,7 @@ func (s Scope) includes(table LostTable) bool {
 }
 
 // GroupByMessage returns the open losses that newer backups show, by the time that identifies each. The backups of a
-// loss have only its own tables. A table stays in the message that has shown it.
+// loss have only its own tables. A table stays in the message that has shown it, and otherwise joins its wipe.
 func (r *Record) GroupByMessage(shown []Scope) map[time.Time][]Backup {
 	losses := map[time.Time][]Backup{}
 	for _, b := range r.Backups[1:] {
@@ -70,6 +71,9 @@ func (r *Record) GroupByMessage(shown []Scope) map[time.Time][]Backup {
 
 		for _, table := range ops.Filter(b.Lost, LostTable.IsOpen) {
 			scope, isShown := ops.Find(shown, func(s Scope) bool { return s.includes(table) })
+			if _, isWiped := r.findWipe(b, table); isWiped && !isShown {
+				continue
+			}
 			if !isShown {
 				scope.FoundAt = table.FoundAt
 			}

@@ -83,6 +83,11 @@ func (r Reading) isEmptied(table Table) bool {
 	return isCounted && rows < table.countLimit()
 }
 
+func (r Reading) describeLoss(table Table) LostTable {
+	estimate, exists := r.findEstimate(table)
+	return LostTable{Name: table.Name(), Rows: estimate.Rows, IsDropped: !exists}
+}
+
 func (r Reading) wasDeletedByRequests(table Table) bool {
 	estimate, exists := r.findEstimate(table)
 	names := append(ops.Map(estimate.Relatives, ParseTableName), table.Name())
@@ -119,18 +124,4 @@ func (r Reading) updateTables(watched []Table) (next []Table) {
 	}
 
 	return next
-}
-
-// hasRowsAgain accepts an older backup, but not the few rows that the application has written since the loss.
-func (r Reading) hasRowsAgain(emptied []Table) bool {
-	var lostRows, returnedRows int64
-	for _, table := range emptied {
-		estimate, _ := r.findEstimate(table)
-		lostRows += table.Rows
-		returnedRows += min(estimate.Rows, table.Rows)
-	}
-
-	stillEmpty := ops.Filter(emptied, r.seemsEmptied)
-	areMostTablesBack := 2*len(stillEmpty) < len(emptied)
-	return areMostTablesBack && 2*returnedRows >= lostRows
 }

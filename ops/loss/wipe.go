@@ -89,12 +89,10 @@ func (c Contents) PlanCounts(now Reading) RowsByOID {
 	return limits
 }
 
-// Compare returns the contents for the next check. Each loss stays open until its own data is back. Meanwhile, all
-// other tables are compared as usual.
+// Compare returns the contents for the next check, with any new wipe. While one is open, all other tables are compared
+// as usual.
 func (c Contents) Compare(now Reading) Contents {
 	c.Tables = c.listWatchedTables()
-	c = c.withWipes(ops.Filter(c.ListWipes(), func(w Wipe) bool { return !w.isRepaired(now) }))
-
 	c = c.forgetExplained(now)
 	if wipe := c.findWipe(now); wipe != nil {
 		wipe.FoundAt = now.At
@@ -166,14 +164,6 @@ func (c Contents) newWipe(emptied []Table, hasLostHistory bool) *Wipe {
 		HasLostHistory: hasLostHistory,
 		Tables:         emptied,
 	}
-}
-
-func (w Wipe) isRepaired(now Reading) bool {
-	if w.HasLostHistory && !now.hasHistory() {
-		return false
-	}
-
-	return len(w.Tables) == 0 || now.hasRowsAgain(w.Tables)
 }
 
 // IsWiped also knows of a history that has vanished since the last check, if the caller has just found none.

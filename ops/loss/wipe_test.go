@@ -47,7 +47,9 @@ func (r Reading) withCounts(counts RowsByOID) Reading {
 func compareEachMinute(readings ...Reading) (contents Contents) {
 	for i, now := range readings {
 		now.At = firstCheck.Add(time.Duration(i) * time.Minute)
-		contents = contents.Compare(now)
+		record := Record{Live: contents.Compare(now)}
+		record.ApplyCheck(now, nil)
+		contents = record.Live
 	}
 
 	return contents
@@ -74,6 +76,7 @@ func TestWipeIsOpenUntilTheDataIsBack(t *testing.T) {
 		"migrated again":             {full, dropped, empty},
 		"the application writes on":  {full, empty, newReading(3000, 1000)},
 		"only one table is restored": {full, empty, newReading(40_000, 0)},
+		"most of one table is lost":  {full, empty, newReading(40_000, 7000)},
 		"an hour later":              append([]Reading{full}, slices.Repeat([]Reading{empty}, 60)...),
 		"just after a migration":     {full, dropped.withApproved(Approved{Rows: true})},
 	} {

@@ -54,6 +54,11 @@ func (d Database) IsOnServer(ctx context.Context, serverURL ops.Secret) bool {
 	return live.isOnSameServer(restoreServer) || live.isReplicaOf(restoreServer)
 }
 
+// isLive reports whether a destination on a server is the live database.
+func (d Database) isLive(ctx context.Context, to Destination, serverURL ops.Secret) bool {
+	return to.Name == "" || (d.HasName(to.Name) && d.IsOnServer(ctx, serverURL))
+}
+
 // OwnerRole returns the role that runs the migrations, or "" if none is configured.
 func (d Database) OwnerRole() string {
 	address, fault := connect.ParseAddress(d.OwnerURL)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"reflect"
+	"sync"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
@@ -97,6 +98,23 @@ func (s *Service) RecordRestoredTables(
 	ctx context.Context, database string, isBack func(loss.Backup, loss.LostTable) bool,
 ) error {
 	_, err := s.UpdateLosses(ctx, database, func(record *loss.Record) { record.EndRestored(isBack) })
+	return err
+}
+
+// RecordRestore ends the losses that a restore of the whole live database has repaired, with data from some time.
+func (s *Service) RecordRestore(ctx context.Context, database string, from time.Time) error {
+	readTables := sync.OnceValues(func() ([]backup.LiveTable, error) { return s.ReadLiveTables(ctx, database) })
+	countRows := func(name loss.TableName) (rows int64) {
+		live, _ := readTables() // without them, the loss stays open
+		for _, table := range live {
+			if table.CountedName() == name {
+				rows += table.Rows
+			}
+		}
+		return rows
+	}
+
+	_, err := s.UpdateLosses(ctx, database, func(record *loss.Record) { record.ApplyRestore(from, countRows) })
 	return err
 }
 

@@ -21,7 +21,6 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/restore/preflight"
 	"github.com/dbbot/dbbot/ops/backup/restore/restorer"
 	"github.com/dbbot/dbbot/ops/backup/roles"
-	"github.com/dbbot/dbbot/ops/loss"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
@@ -93,9 +92,8 @@ func (s *Service) Restore(
 	report, err := restorer.Restore(ctx, leased.Source, target, progress)
 	report.Notes = append(report.Notes, leased.notes...)
 
-	// With a name, the destination may be any database. If the store fails, the loss only stays open.
-	if err == nil && destination.Name == "" && !leased.Backup.FailedVerification() {
-		_ = s.RecordRestoredTables(ctx, database, func(kept loss.Backup, _ loss.LostTable) bool { return kept.ID == string(id) })
+	if err == nil && !leased.Backup.FailedVerification() && s.databases[database].isLive(ctx, destination, target.URL) {
+		_ = s.RecordRestore(ctx, database, leased.Backup.Started) // if the store fails, the loss only stays open
 	}
 	return report, err
 }
