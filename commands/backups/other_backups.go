@@ -2,7 +2,6 @@ package backups
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -34,7 +33,7 @@ func CountLiveRows(ctx context.Context, reader BackupReader, database string) Li
 }
 
 // ListLostRows returns the tables that have fewer rows than in a backup.
-func (l LiveComparison) ListLostRows(ctx context.Context, b backup.Backup) ([]backup.LostRows, error) {
+func (l LiveComparison) ListLostRows(ctx context.Context, b backup.Backup) ([]backup.TableCount, error) {
 	if l.err != nil {
 		return nil, l.err
 	}
@@ -49,17 +48,17 @@ func (l LiveComparison) ListLostRows(ctx context.Context, b backup.Backup) ([]ba
 }
 
 // listLostRowsOfPresentTables omits dropped tables, because a migration may have dropped or renamed them on purpose.
-func (l LiveComparison) listLostRowsOfPresentTables(ctx context.Context, b backup.Backup) ([]backup.LostRows, error) {
+func (l LiveComparison) listLostRowsOfPresentTables(ctx context.Context, b backup.Backup) ([]backup.TableCount, error) {
 	lost, err := l.ListLostRows(ctx, b)
-	return ops.Filter(lost, func(table backup.LostRows) bool { return !table.IsDropped }), err
+	return ops.Filter(lost, func(table backup.TableCount) bool { return table.IsLive }), err
 }
 
 // DescribeLostRows returns "300 rows of orders and 2 rows of users".
-func DescribeLostRows(lost []backup.LostRows) answer.Text {
+func DescribeLostRows(lost []backup.TableCount) answer.Text {
 	var parts []answer.Text
 	for _, table := range lost[:min(len(lost), maxNamedLostTables)] {
-		name := answer.LiteralName(strings.TrimPrefix(table.Table, "public."))
-		parts = append(parts, answer.Textf("%s of %v", answer.FormatGroupedCount(table.Rows, "row"), name))
+		name := answer.LiteralName(table.Name.Short())
+		parts = append(parts, answer.Textf("%s of %v", answer.FormatGroupedCount(table.CountLostRows(), "row"), name))
 	}
 	if others := len(lost) - len(parts); others > 0 {
 		parts = append(parts, answer.PlainText("rows of "+ops.FormatCount(others, "other table")))
@@ -86,7 +85,7 @@ type OtherBackups struct {
 	newer     backup.Backup // the latest restorable one; zero if that is the restored one
 	older     backup.Backup // the last one before an earlier loss; may be zero
 	previous  OlderBackups
-	lostFirst []backup.LostRows // what the database lacked of the newer one before the restore
+	lostFirst []backup.TableCount // what the database lacked of the newer one before the restore
 }
 
 // FindOtherBackups must run before the restore. If the store cannot be read, dbbot knows of no other backup.

@@ -219,7 +219,7 @@ func offerEarlierBackupFirst(section *answer.Section, earlier backup.Backup, los
 }
 
 // offerEarlierBackupSecond takes the rows that the live database has lost since the backup of the section.
-func offerEarlierBackupSecond(section *answer.Section, earlier backup.Backup, loss string, since []backup.LostRows) {
+func offerEarlierBackupSecond(section *answer.Section, earlier backup.Backup, loss string, since []backup.TableCount) {
 	if len(since) > 0 {
 		section.Lines = append(section.Lines, answer.Textf("Lost since then: %v.", backups.DescribeLostRows(since)))
 	}

@@ -2,10 +2,13 @@ package backup
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/catalog/ownership"
+	"github.com/dbbot/dbbot/ops/loss"
 )
 
 // LiveTable is a table of the live database, with its present number of rows.
@@ -15,80 +18,88 @@ type LiveTable struct {
 	Deletions  int64 // since its statistics began
 }
 
-// LostRows is a table that has fewer rows than in a backup.
-type LostRows struct {
-	Table     string // with its schema
-	Rows      int64
-	IsDropped bool
+// TableCount compares the rows of a table in a backup and in the live database.
+type TableCount struct {
+	Name                           loss.TableName
+	Saved                          []Table // it, or its partitions; empty if the table is new
+	SavedRows, LiveRows, Deletions int64
+	IsLive, IsEstimate, IsUnknown  bool
+	LostColumns                    int
+}
+
+// CompareCounts returns the tables of both sides, sorted by name. Hash partitions count under their root, because each
+// database distributes their rows in its own way.
+func CompareCounts(saved []Table, live []LiveTable) []TableCount {
+	counts := map[string]TableCount{}
+	roots := map[string]string{} // older manifests lack them
+	for _, t := range live {
+		name := cmp.Or(t.PartitionRoot, t.qualifiedName())
+		roots[t.qualifiedName()] = name
+
+		count := counts[name]
+		count.IsLive = true
+		count.IsEstimate = count.IsEstimate || t.IsEstimate
+		count.IsUnknown = count.IsUnknown || t.Rows < 0 || t.CountError != ""
+		count.LiveRows += t.Rows
+		count.Deletions += t.Deletions
+		count.LostColumns += t.DroppedColumns
+		counts[name] = count
+	}
+
+	for _, t := range saved {
+		name := cmp.Or(t.PartitionRoot, roots[t.qualifiedName()], t.qualifiedName())
+		count := counts[name]
+		count.Saved = append(count.Saved, t)
+		count.SavedRows += t.Rows
+		count.LostColumns -= t.DroppedColumns
+		counts[name] = count
+	}
+
+	return ops.Map(slices.Sorted(maps.Keys(counts)), func(name string) TableCount {
+		count := counts[name]
+		count.Name = loss.TableName(name)
+		return count
+	})
 }
 
 // minEstimatedLossShare is the part of its rows that a table must lack if their number is only an estimate.
 const minEstimatedLossShare = 0.1
 
-// tableTotal has the numbers of a table, or of all partitions of one.
-type tableTotal struct {
-	savedRows, liveRows, deletions int64
-	exists, isEstimate, isUnknown  bool
+// CountLostRows returns by how many rows the live table is known to be smaller.
+func (c TableCount) CountLostRows() int64 {
+	missing := max(0, c.SavedRows-c.LiveRows)
+	if c.IsUnknown || (c.IsEstimate && float64(missing) < minEstimatedLossShare*float64(c.SavedRows)) {
+		return 0
+	}
+	return missing
 }
 
 // ListLostRows returns the application's tables that have fewer rows now, the largest loss first. It compares only
 // numbers, so it misses a loss if as many rows were added since. It omits tables such as sessions and jobs.
-func (b Backup) ListLostRows(live []LiveTable) (lost []LostRows) {
-	for name, total := range b.sumTables(live) {
-		missing := total.savedRows - total.liveRows
-		isWithinError := total.isEstimate && float64(missing) < minEstimatedLossShare*float64(total.savedRows)
-		if missing <= 0 || total.isUnknown || isWithinError {
-			continue
-		}
-
-		schema, table, _ := strings.Cut(name, ".")
-		if !ownership.IsShortLived(schema, table, total.savedRows, total.deletions-missing) {
-			lost = append(lost, LostRows{Table: name, Rows: missing, IsDropped: !total.exists})
-		}
-	}
-
-	slices.SortFunc(lost, func(x, y LostRows) int {
-		return cmp.Or(cmp.Compare(y.Rows, x.Rows), cmp.Compare(x.Table, y.Table))
+func (b Backup) ListLostRows(live []LiveTable) []TableCount {
+	saved := ops.Filter(b.SavedTables(), func(t Table) bool {
+		return !b.mayHaveRowsAfterReset(t) && ownership.IsApplicationObject(t.Schema, "", "")
 	})
-	return lost
-}
-
-// sumTables returns the application's tables of the backup, by their names.
-func (b Backup) sumTables(live []LiveTable) map[string]*tableTotal {
-	nameOf := func(t Table) string { return cmp.Or(t.PartitionRoot, t.Schema+"."+t.Name) }
-
+	live = ops.Filter(live, func(t LiveTable) bool { return !b.WithoutRows.Includes(t.qualifiedName()) })
+	liveByOID := map[uint32]Table{}
 	isLive := map[string]bool{}
 	for _, t := range live {
-		isLive[nameOf(t.Table)] = true
+		liveByOID[t.OID] = t.Table
+		isLive[t.qualifiedName()] = true
 	}
-
-	totals := map[string]*tableTotal{}
-	missingByOID := map[uint32]*tableTotal{} // they may have been renamed
-	for _, t := range b.SavedTables() {
-		if b.mayHaveRowsAfterReset(t) || !ownership.IsApplicationObject(t.Schema, "", "") {
-			continue
-		}
-
-		if totals[nameOf(t)] == nil {
-			totals[nameOf(t)] = &tableTotal{}
-		}
-		totals[nameOf(t)].savedRows += t.Rows
-		if t.SourceOID != 0 && !isLive[nameOf(t)] {
-			missingByOID[t.SourceOID] = totals[nameOf(t)]
+	for i, t := range saved {
+		if renamed, exists := liveByOID[t.SourceOID]; exists && t.SourceOID != 0 && !isLive[t.qualifiedName()] {
+			saved[i].Schema = renamed.Schema
+			saved[i].Name = renamed.Name
+			saved[i].PartitionRoot = renamed.PartitionRoot
 		}
 	}
 
-	for _, t := range live {
-		total := cmp.Or(totals[nameOf(t.Table)], missingByOID[t.OID])
-		if total == nil || b.WithoutRows.Includes(t.qualifiedName()) {
-			continue
-		}
-
-		total.exists = true
-		total.liveRows += t.Rows
-		total.deletions += t.Deletions
-		total.isEstimate = total.isEstimate || t.IsEstimate
-		total.isUnknown = total.isUnknown || t.Rows < 0 || t.CountError != ""
-	}
-	return totals
+	lost := ops.Filter(CompareCounts(saved, live), func(c TableCount) bool {
+		schema, table, _ := strings.Cut(string(c.Name), ".")
+		isRoutine := ownership.IsShortLived(schema, table, c.SavedRows, c.Deletions-c.CountLostRows())
+		return c.CountLostRows() > 0 && !isRoutine
+	})
+	slices.SortStableFunc(lost, func(x, y TableCount) int { return cmp.Compare(y.CountLostRows(), x.CountLostRows()) })
+	return lost
 }

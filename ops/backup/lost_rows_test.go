@@ -3,6 +3,8 @@ package backup
 import (
 	"fmt"
 	"testing"
+
+	"github.com/dbbot/dbbot/ops"
 )
 
 func TestListLostRowsIgnoresRoutineDeletionsAndUncertainNumbers(t *testing.T) {
@@ -25,6 +27,11 @@ func TestListLostRowsIgnoresRoutineDeletionsAndUncertainNumbers(t *testing.T) {
 		"half estimate": {
 			[]Table{orders(900)}, []LiveTable{{Table: orders(450), IsEstimate: true}}, "[{public.orders 450 false}]",
 		},
+		"renamed": {
+			[]Table{{Schema: "public", Name: "orders", Rows: 900, SourceOID: 7}},
+			[]LiveTable{{Table: Table{Schema: "public", Name: "sales", Rows: 800, OID: 7}}},
+			"[{public.sales 100 false}]",
+		},
 		"a queue": {[]Table{orders(900)}, []LiveTable{{Table: orders(0), Deletions: 90_000}}, "[]"},
 		"emptied twice": {
 			[]Table{orders(900)}, []LiveTable{{Table: orders(0), Deletions: 1800}}, "[{public.orders 900 false}]",
@@ -43,7 +50,8 @@ func TestListLostRowsIgnoresRoutineDeletionsAndUncertainNumbers(t *testing.T) {
 		},
 	} {
 		b := Backup{Manifest: Manifest{Contents: Inventory{Tables: tt.saved}}}
-		if got := fmt.Sprint(b.ListLostRows(tt.live)); got != tt.want {
+		describe := func(c TableCount) string { return fmt.Sprintf("{%s %d %t}", c.Name, c.CountLostRows(), !c.IsLive) }
+		if got := fmt.Sprint(ops.Map(b.ListLostRows(tt.live), describe)); got != tt.want {
 			t.Errorf("%s: got %s, want %s", name, got, tt.want)
 		}
 	}

@@ -44,7 +44,7 @@ func (c *comparison) addDifference(format string, args ...any) {
 func (c *comparison) compareTables(want, got backup.Inventory, excludedTables [][2]string) {
 	found := indexByName(got.Tables, func(t backup.Table) string { return qualifiedName(t.Schema, t.Name) })
 	wantContents, gotContents := sumHashes(want.Tables), sumHashes(got.Tables)
-	hasEqualTotal := PartitionsWithEqualParentTotal(want.Tables, got.Tables)
+	hasEqualTotal := partitionsWithEqualParentTotal(want.Tables, got.Tables)
 	isExcluded := func(name string) bool {
 		return slices.ContainsFunc(excludedTables, func(t [2]string) bool { return qualifiedName(t[0], t[1]) == name })
 	}
@@ -74,10 +74,10 @@ func (c *comparison) compareTables(want, got backup.Inventory, excludedTables []
 	}
 }
 
-// PartitionsWithEqualParentTotal names the partitions of all partitioned tables that have the same total number of rows on
+// partitionsWithEqualParentTotal names the partitions of all partitioned tables that have the same total number of rows on
 // both sides. Their single row counts may differ: PostgreSQL distributes rows by a hash of an enum's value, whose
 // internal number is different in each database.
-func PartitionsWithEqualParentTotal(want, got []backup.Table) map[string]bool {
+func partitionsWithEqualParentTotal(want, got []backup.Table) map[string]bool {
 	roots := map[string]string{} // the backup's own tables may lack PartitionRoot if an older version of dbbot took it
 	missingRows := map[string]int64{}
 	for _, t := range slices.Concat(want, got) {

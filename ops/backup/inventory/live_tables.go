@@ -30,12 +30,19 @@ func ReadLiveTables(ctx context.Context, tx pgx.Tx) (tables []backup.LiveTable, 
 		return nil, err
 	}
 
-	for i, t := range contents.Tables {
-		tables = append(tables, backup.LiveTable{
-			Table: t, IsEstimate: i >= countedTables, Deletions: deletions[t.Schema+"."+t.Name],
-		})
+	tables = MarkEstimates(contents.Tables, countedTables)
+	for i, t := range tables {
+		tables[i].Deletions = deletions[t.Schema+"."+t.Name]
 	}
 	return tables, nil
+}
+
+// MarkEstimates takes the results of CountOrEstimateRows.
+func MarkEstimates(tables []backup.Table, countedTables int) (live []backup.LiveTable) {
+	for i, t := range tables {
+		live = append(live, backup.LiveTable{Table: t, IsEstimate: i >= countedTables})
+	}
+	return live
 }
 
 // maxCountedBytes limits the total size of the tables that are counted for a preview, which takes half a second. The

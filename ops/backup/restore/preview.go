@@ -9,9 +9,6 @@ import (
 	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
-// HasLostRows reports whether the live table has fewer rows than the backup.
-func (t TableChange) HasLostRows() bool { return 0 <= t.LiveRows && t.LiveRows < t.BackupRows }
-
 type Preview struct {
 	Name             string // the new database, or the live one that is replaced
 	ServerAddress    string

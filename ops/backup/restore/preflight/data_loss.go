@@ -19,27 +19,26 @@ import (
 // compareTablesWithBackup finds the tables that one side lacks or has with another number of rows. Only the first
 // exactlyCounted tables of live have exact row counts.
 func compareTablesWithBackup(d *restore.DataLoss, saved, live backup.Inventory, exactlyCounted int) {
-	hasEqualTotal := inventory.PartitionsWithEqualParentTotal(saved.Tables, live.Tables)
-	backupRows := map[[2]string]int64{}
-	for _, t := range saved.Tables {
-		backupRows[[2]string{t.Schema, t.Name}] = t.Rows
-	}
-	for i, t := range live.Tables {
-		name := ops.PrintableName(t.Schema) + "." + ops.PrintableName(t.Name)
-		rows, exists := backupRows[[2]string{t.Schema, t.Name}]
-		delete(backupRows, [2]string{t.Schema, t.Name})
-		if !exists {
+	for _, count := range backup.CompareCounts(saved.Tables, inventory.MarkEstimates(live.Tables, exactlyCounted)) {
+		name := ops.PrintableName(string(count.Name))
+		if count.IsUnknown {
+			count.LiveRows = inventory.UnknownRows
+		}
+
+		switch {
+		case len(count.Saved) == 0:
 			d.MissingTables = append(d.MissingTables, name)
-		} else if rows != t.Rows && !hasEqualTotal[name] {
-			d.ChangedTables = append(d.ChangedTables,
-				restore.TableChange{Name: name, BackupRows: rows, LiveRows: t.Rows, IsEstimate: i >= exactlyCounted})
+		case !count.IsLive:
+			d.DroppedTables = append(d.DroppedTables, name)
+		case count.LiveRows != count.SavedRows:
+			d.ChangedTables = append(d.ChangedTables, restore.TableChange{
+				Name:       name,
+				BackupRows: count.SavedRows,
+				LiveRows:   count.LiveRows,
+				IsEstimate: count.IsEstimate,
+			})
 		}
 	}
-	for name := range backupRows {
-		d.DroppedTables = append(d.DroppedTables, ops.PrintableName(name[0])+"."+ops.PrintableName(name[1]))
-	}
-	slices.Sort(d.DroppedTables)
-	slices.Sort(d.MissingTables)
 	slices.SortStableFunc(d.ChangedTables, func(a, b restore.TableChange) int {
 		return cmp.Compare(difference(b), difference(a))
 	})

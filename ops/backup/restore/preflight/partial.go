@@ -10,7 +10,6 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
-	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/restore/dbserver"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
@@ -95,26 +94,10 @@ func readLiveDatabase(ctx context.Context, s *dbserver.Server, b backup.Backup, 
 
 // findTablesWithLosses returns the saved tables that were dropped, or have lost rows or columns.
 func findTablesWithLosses(ctx context.Context, tx pgx.Tx, b backup.Backup) (names []string, _ error) {
-	live, err := inventory.Read(ctx, tx)
-	if err != nil {
-		return nil, err
-	}
-	counted, err := inventory.CountOrEstimateRows(ctx, tx, live.Tables)
-
-	liveTables := map[string]backup.Table{}
-	for i, table := range live.Tables {
-		if i >= counted && table.Rows != inventory.UnknownRows {
-			table.Rows += table.Rows / 10 // an estimate may be too low
-		}
-		liveTables[qualifyTable(table)] = table
-	}
-
-	for _, was := range b.SavedTables() {
-		now, exists := liveTables[qualifyTable(was)]
-		hasLostRows := restore.TableChange{BackupRows: was.Rows, LiveRows: now.Rows}.HasLostRows()
-		hasLostData := !exists || hasLostRows || now.DroppedColumns > was.DroppedColumns
-		if hasLostData && !b.IsRecord(was) {
-			names = append(names, qualifyTable(was))
+	live, err := inventory.ReadLiveTables(ctx, tx)
+	for _, count := range backup.CompareCounts(omitRecords(b, b.SavedTables()), live) {
+		if !count.IsLive || count.CountLostRows() > 0 || count.LostColumns > 0 {
+			names = append(names, ops.Map(count.Saved, qualifyTable)...)
 		}
 	}
 	return names, err
