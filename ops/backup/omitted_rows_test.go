@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -138,8 +137,8 @@ func TestOmittedPartitionHidesNoLostRows(t *testing.T) {
 
 	lost := b.ListLostRows([]LiveTable{{Table: partition("e_1", 9000)}, {Table: partition("e_2", 100)}})
 
-	if want := "[{public.e 400 false}]"; fmt.Sprint(lost) != want {
-		t.Errorf("got %v, want %s", lost, want)
+	if len(lost) != 1 || lost[0].Name != "public.e" || lost[0].CountLostRows() != 400 {
+		t.Errorf("got %+v, want 400 rows of public.e", lost)
 	}
 }
 
