@@ -40,7 +40,12 @@ func (t *tick) checkLosses(ctx context.Context, d Database) error {
 		return err
 	}
 
-	return errors.Join(err, t.reportLosses(ctx, d.Name, found.Problems), t.announceDropped(ctx, status.Target, found))
+	alarms, alarmsErr := t.state.ReadAlarmState(ctx)
+	if alarmsErr == nil {
+		results := addEndedLosses(found.Problems, alarms.ListProblems(d.Name), problem.DataWiped)
+		alarmsErr = t.reportChanges(ctx, alarms, results)
+	}
+	return errors.Join(err, alarmsErr, t.announceDropped(ctx, status.Target, found))
 }
 
 // announceDropped posts one notice about the tables that a watched migration has dropped.
@@ -53,16 +58,6 @@ func (t *tick) announceDropped(ctx context.Context, target ops.Target, found los
 	key := fmt.Sprint("dropped tables ", target.Database, " ", tables[0].OID, " ", tables[0].GoodAt.Unix())
 	view := losses.BuildDroppedNotice(target, found.Dropped)
 	return t.postOrUpdateNotice(ctx, t.state, target, key, view, audit.TablesDropped)
-}
-
-// reportLosses also closes the losses of data that a check no longer lists.
-func (t *tick) reportLosses(ctx context.Context, database string, results []problem.Problem) error {
-	alarms, err := t.state.ReadAlarmState(ctx)
-	if err != nil {
-		return err
-	}
-
-	return t.reportChanges(ctx, alarms, addEndedLosses(results, alarms.ListProblems(database), problem.DataWiped))
 }
 
 // observeLosses reports the losses that the backups show, and what else is unusual about them.

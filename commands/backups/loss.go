@@ -10,7 +10,7 @@ import (
 // offerCopyButton restores the backup that dbbot offers to a copy. The database must have a backup.
 func (d DatabaseBackups) offerCopyButton() answer.Button {
 	point := command.Latest // the message may be old when somebody presses the button
-	if offered, loss := backup.ChooseBackupToOffer(d.Backups); loss != "" {
+	if offered, loss := backup.FindBackupBeforeLoss(d.Backups, d.Newest().ID); loss != "" {
 		point = string(offered.ID)
 	}
 	return answer.Button{
@@ -20,8 +20,8 @@ func (d DatabaseBackups) offerCopyButton() answer.Button {
 
 // addLoss names the data that the newest backups lack. The database must have a backup.
 func (d DatabaseBackups) addLoss(short *answer.View) {
-	offered, loss := backup.ChooseBackupToOffer(d.Backups)
-	if loss == "" || offered.ID == d.Newest().ID {
+	offered, loss := backup.FindBackupBeforeLoss(d.Backups, d.Newest().ID)
+	if loss == "" {
 		return
 	}
 

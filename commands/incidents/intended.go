@@ -48,18 +48,19 @@ func listAnswers(a alarm.Alarm) []answer.Button {
 	}
 	headline := alarmGroup{a}.headline()
 
-	var buttons []answer.Button
-	switch {
-	case a.Kind.Definition().MayBeIntended:
-		text := headline + ". dbbot stops reporting that, and repairs nothing."
-		buttons = append(buttons, newButton(Intended, "Was this intended?", text))
-	case a.Topic == problem.LostRowsTopic && a.NewestBackup != "":
-		text := headline + ". dbbot restores nothing. The backup with the data stays for at least 35 days."
-		buttons = append(buttons, newButton(IntendedThisTime, "Was this intended?", text))
-	case a.NewestBackup != "":
-		text := headline + ". dbbot takes this backup as the usual one."
-		buttons = append(buttons, newButton(IntendedThisTime, "Was this intended?", text))
+	name := IntendedThisTime
+	effect := "dbbot takes this backup as the usual one."
+	if a.Kind.Definition().MayBeIntended {
+		name = Intended
+		effect = "dbbot stops reporting that, and repairs nothing."
+	} else if a.NewestBackup == "" {
+		return nil
 	}
+	if a.NewestBackup != "" && (a.Topic == problem.LostRowsTopic || a.Kind == problem.DataWiped) {
+		effect = "dbbot restores nothing. The backup from before the loss stays for at least 35 days."
+	}
+
+	buttons := []answer.Button{newButton(name, "Was this intended?", headline+". "+effect)}
 	if a.NewestBackup == "" || len(a.LostTables) == 0 || len(a.LostTables) > problem.MaxNamedLostTables {
 		return buttons
 	}

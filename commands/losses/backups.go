@@ -24,23 +24,17 @@ import (
 func (t Tools) CheckBackups(
 	ctx context.Context, database string, stored []backup.Backup, open []problem.Problem,
 ) ([]problem.Problem, error) {
-	unusual := problem.BackupUnusual.AbsentFrom(database)
 	if len(stored) == 0 {
-		return []problem.Problem{unusual}, nil
+		return nil, nil
 	}
 
 	live, recordErr := Records.Read(ctx, t.Records, database) // before the store, which an answer changes first
 	stored, approvalsErr := t.applyApprovals(ctx, database, stored)
-	if summary := describeAnomalies(database, stored); summary != "" {
-		unusual.Summary = summary
-		unusual.NewestBackup = string(stored[0].ID)
-	}
+	record := loss.Record{Live: live.Value.Contents, Backups: backup.ReadLosses(stored)}
+	shown := ops.Filter(open, func(p problem.Problem) bool { return p.Topic == problem.LostRowsTopic })
+	found := record.GroupByMessage(ops.Map(shown, newScope))
 
-	record := backup.ReadLosses(stored, time.Now())
-	record.Live = live.Value.Contents
-	isShown := func(p problem.Problem) bool { return p.Topic == problem.LostRowsTopic }
-	found := record.GroupByMessage(ops.Map(ops.Filter(open, isShown), newScope))
-
+	unusual := describeAnomalies(database, stored)
 	var problems []problem.Problem
 	for _, foundAt := range slices.SortedFunc(maps.Keys(found), time.Time.Compare) {
 		p := t.describeLoss(ctx, database, stored, found[foundAt])
@@ -59,13 +53,15 @@ func (t Tools) CheckBackups(
 // applyApprovals comes before the alarm, because a backup records every loss: it may be taken without the requests at
 // hand. If they cannot be read, the losses stay open.
 func (t Tools) applyApprovals(ctx context.Context, database string, stored []backup.Backup) ([]backup.Backup, error) {
-	var since time.Time
-	stored = backup.UpdateLosses(stored, time.Now(), func(r *loss.Record) { since = r.FindOldestComparedLoss() })
-	if since.IsZero() {
+	var recent []loss.Backup
+	stored = backup.UpdateLosses(stored, time.Now(), func(record *loss.Record) {
+		recent = ops.Filter(record.Backups, func(b loss.Backup) bool { return b.IsCompared && len(b.Lost) > 0 })
+	})
+	if len(recent) == 0 {
 		return stored, nil
 	}
 
-	changes, err := t.readChanges(ctx, database, since)
+	changes, err := t.readChanges(ctx, database, recent[len(recent)-1].Started)
 	if err != nil {
 		return stored, err
 	}
@@ -79,15 +75,16 @@ func (t Tools) applyApprovals(ctx context.Context, database string, stored []bac
 	return updated, err
 }
 
-// describeAnomalies returns "" if the newest backup is like those before it, or if a loss explains the difference.
-func describeAnomalies(database string, stored []backup.Backup) string {
-	anomalies := backup.DescribeAnomalies(stored[0], stored[1:])
-	if len(anomalies) == 0 || slices.ContainsFunc(stored[1:], backup.Backup.IsKeptForLoss) {
-		return ""
+// describeAnomalies finds no problem if the newest backup is like those before it, or if a loss explains the difference.
+func describeAnomalies(database string, stored []backup.Backup) problem.Problem {
+	p := problem.BackupUnusual.AbsentFrom(database)
+	anomalies := strings.Join(backup.DescribeAnomalies(stored[0], stored[1:]), " ")
+	if anomalies != "" && !slices.ContainsFunc(stored[1:], backup.Backup.IsKeptForLoss) {
+		const pause = "Until backups are normal again, none is deleted automatically."
+		p.Summary = fmt.Sprintf("The latest backup of %s is unusual. %s %s", database, anomalies, pause)
+		p.NewestBackup = string(stored[0].ID)
 	}
-
-	const pause = "Until backups are normal again, none is deleted automatically."
-	return fmt.Sprintf("The latest backup of %s is unusual. %s %s", database, strings.Join(anomalies, " "), pause)
+	return p
 }
 
 // describeLoss takes the backups that have the rows of one loss.
@@ -104,7 +101,9 @@ func (t Tools) describeLoss(
 		cause := t.describeCause(ctx, database, b, backup.FindSuccessor(stored, backup.ID(b.ID)).Started)
 		p.Summary = answer.JoinNonEmpty(" ", p.Summary, describeLostTables(b), keeping, cause)
 		for _, table := range b.Lost {
-			p.LostTables = append(p.LostTables, string(table.Name))
+			if table.Name != "" {
+				p.LostTables = append(p.LostTables, string(table.Name))
+			}
 		}
 	}
 	p.LostTables = slices.Compact(slices.Sorted(slices.Values(p.LostTables)))
@@ -131,7 +130,7 @@ func (t Tools) describeCause(ctx context.Context, database string, kept loss.Bac
 const maxCountedLostTables = 3
 
 func describeLostTables(kept loss.Backup) string {
-	if len(kept.Lost) == 0 {
+	if kept.UnnamedLoss != "" {
 		return answer.Capitalize(kept.UnnamedLoss) + "."
 	}
 

@@ -93,7 +93,7 @@ func (t Tools) checkContents(
 		now.Counts, err = t.countRows(ctx, database, limits)
 	}
 	next = earlier.Compare(now)
-	if err != nil && !next.HasWipeFoundAt(at) {
+	if err != nil && len(next.ListWipes()) == len(earlier.ListWipes()) {
 		return earlier, "", err
 	}
 	if next.Wipe == nil {

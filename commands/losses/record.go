@@ -27,7 +27,7 @@ type Record struct {
 // Store has what is recorded beside the backups.
 type Store interface {
 	UpdateLosses(ctx context.Context, database string, steps ...func(*loss.Record)) ([]backup.Backup, error)
-	AcceptOfflineKey(ctx context.Context, database string) error
+	UpdateExpectedChanges(ctx context.Context, database string, edit func(*backup.ExpectedChanges)) error
 }
 
 // storeTimeout limits how long a store can delay an alarm or an answer.
@@ -57,7 +57,8 @@ func (t Tools) updateLosses(
 // Accept stores an approver's answer that a problem was intended.
 func (t Tools) Accept(ctx context.Context, intended problem.Problem, answer loss.Answer) error {
 	if intended.Kind == problem.BackupKeyLost {
-		return t.Store.AcceptOfflineKey(ctx, intended.Database)
+		markOffline := func(expected *backup.ExpectedChanges) { expected.KeyOfflineAt = time.Now().UTC() }
+		return t.Store.UpdateExpectedChanges(ctx, intended.Database, markOffline)
 	}
 
 	answer.Scope = newScope(intended)

@@ -21,8 +21,7 @@ func findLastGoodTime(stored []backup.Backup, wipe problem.Problem) time.Time {
 		stored = ops.Filter(stored, func(b backup.Backup) bool { return b.Started.Before(wipe.LossFoundAt) })
 	}
 
-	known := backup.ReadLosses(stored, time.Now()).Backups
-	kept, _ := loss.ChooseBackup(known, ops.Map(wipe.EmptiedTables, loss.ParseTableName))
+	kept, _ := loss.ChooseBackup(backup.ReadLosses(stored), ops.Map(wipe.EmptiedTables, loss.ParseTableName))
 	if kept.Started.After(wipe.Since) {
 		return kept.Started
 	}

@@ -177,6 +177,10 @@ func describeLaterBackup(wanted time.Time) answer.Text {
 	return answer.Textf("No backup is from before %v. This is the oldest backup.", answer.MomentSpan(wanted))
 }
 
+// recentLossTTL is how long people probably mean a loss between two backups when they ask for lost data. After that,
+// they have had its alarm for days, and the deletion was probably intended.
+const recentLossTTL = 7 * 24 * time.Hour
+
 // offerEarlierBackup adds the last backup before a loss, if the backup of the section is from after it.
 func (t Tools) offerEarlierBackup(
 	ctx context.Context, section *answer.Section, stored backups.DatabaseBackups, later backup.Backup,
@@ -190,18 +194,17 @@ func (t Tools) offerEarlierBackup(
 	lostSinceLater, laterErr := live.ListLostRows(ctx, later)
 	lostSinceEarlier, earlierErr := live.ListLostRows(ctx, earlier)
 
-	earlierLoss := backup.EarlierLoss{
-		Age:          stored.ReadAt.Sub(backup.FindSuccessor(stored.Backups, earlier.ID).Started),
-		HasNewerLoss: laterErr == nil && len(lostSinceLater) > 0,
-		IsRepaired:   earlierErr == nil && len(lostSinceEarlier) == 0,
-	}
-	if earlierLoss.IsProbablyMeant() {
+	age := stored.ReadAt.Sub(backup.FindSuccessor(stored.Backups, earlier.ID).Started)
+	isRepaired := earlierErr == nil && len(lostSinceEarlier) == 0
+	mayBeMeant := age < recentLossTTL && !isRepaired
+	hasNewerLoss := laterErr == nil && len(lostSinceLater) > 0
+	if mayBeMeant && !hasNewerLoss {
 		offerEarlierBackupFirst(section, earlier, loss)
 	} else {
 		offerEarlierBackupSecond(section, earlier, loss, lostSinceLater)
 	}
 
-	if earlier.IsKeptForLoss() && earlierLoss.IsAmbiguous() {
+	if earlier.IsKeptForLoss() && mayBeMeant && hasNewerLoss { // users may have deleted the newer rows on purpose
 		section.Buttons[0].Style = answer.Ordinary
 	}
 }

@@ -4,14 +4,14 @@ import (
 	"context"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/loss"
 	"github.com/dbbot/dbbot/ops/tablerows"
 )
 
 // LossRecorder ends the losses for which backups are kept.
 type LossRecorder interface {
-	// RecordRestoredTables calls isRestored for each lost table, with the backup that has its rows.
-	RecordRestoredTables(ctx context.Context, database string, isRestored func(loss.Backup, loss.LostTable) bool) error
+	UpdateLosses(ctx context.Context, database string, steps ...func(*loss.Record)) ([]backup.Backup, error)
 }
 
 // recordRestoredTables follows an undo, or a restore from a copy. If it fails, the loss stays open with its alarm.
@@ -22,7 +22,7 @@ func (t Tools) recordRestoredTables(
 		return
 	}
 
-	_ = t.Losses.RecordRestoredTables(ctx, plan.Alias, func(kept loss.Backup, lost loss.LostTable) bool {
+	isBack := func(kept loss.Backup, lost loss.LostTable) bool {
 		table := string(lost.Name)
 		returned, hasReturned := ops.Find(inserted, func(r tablerows.InsertedRows) bool { return r.Table == table })
 		areEnough := returned.Rows >= lost.RowsBefore-lost.Rows
@@ -36,7 +36,8 @@ func (t Tools) recordRestoredTables(
 			return areEnough && t.hasAllRowsOfCopy(ctx, plan.Alias, source, table)
 		}
 		return string(source.backup.ID) == kept.ID && t.hasAllRowsOfCopy(ctx, plan.Alias, source, table)
-	})
+	}
+	_, _ = t.Losses.UpdateLosses(ctx, plan.Alias, func(record *loss.Record) { record.EndRestored(isBack) })
 }
 
 // hasAllRowsOfCopy compares the keys, because a restore may select or skip rows, and new rows hide that in a count.

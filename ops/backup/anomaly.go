@@ -25,7 +25,7 @@ const (
 // database in any order. DescribeAnomalies ignores those that are newer than b or not verified.
 func DescribeAnomalies(b Backup, before []Backup) (sentences []string) {
 	c := b.compareWithPredecessors(before)
-	if usual := c.omitBeforeApprovedDeletion(c.listComparableSizes()); len(usual) >= minComparedBackups {
+	if usual := c.listComparableSizes(); len(usual) >= minComparedBackups {
 		sentences = append(sentences, describeSizeAnomaly(b, usual)...)
 		sentences = append(sentences, describeDurationAnomaly(b, usual)...)
 	}
@@ -43,12 +43,6 @@ func DescribeAnomalies(b Backup, before []Backup) (sentences []string) {
 		sentences = append(sentences, "Far fewer rows than usual: "+describeLostTables(shrunk)+".")
 	}
 	return sentences
-}
-
-// omitBeforeApprovedDeletion omits the backups whose sizes are no longer usual.
-func (c comparison) omitBeforeApprovedDeletion(backups []Backup) []Backup {
-	last, _ := ops.Find(c.before, Backup.PrecedesApprovedDeletion)
-	return ops.Filter(backups, func(b Backup) bool { return b.Started.After(last.Started) })
 }
 
 func describeSizeAnomaly(b Backup, before []Backup) []string {
@@ -80,11 +74,6 @@ func describeDurationAnomaly(b Backup, before []Backup) []string {
 	}
 	ratio := float64(b.Duration()) / float64(max(usual, time.Second))
 	return []string{fmt.Sprintf("It took much longer than usual: %.1f times %s.", ratio, describeBaseline(before))}
-}
-
-func joinSorted(names []string) string {
-	slices.Sort(names)
-	return ops.JoinNames(names, len(names))
 }
 
 // median returns the median of the measured values. For an even number of values, it is the lower of the middle two.

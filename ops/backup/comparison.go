@@ -136,6 +136,10 @@ func (c comparison) listComparableSizes() []Backup {
 
 	var usual []Backup
 	for i, b := range c.before {
+		if slices.ContainsFunc(b.listLosses(), loss.LostTable.IsApproved) { // it and the older ones are larger
+			break
+		}
+
 		hasKnownChange := len(c.listLaterRestores(b)) > 0 || c.differsInShrinkingTable(c.counts[i])
 		if !hasKnownChange && b.OmitsSameTablesAs(c.newest.Manifest) {
 			usual = append(usual, b)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/loss"
@@ -30,22 +29,24 @@ func LatestRestorable(backups []Backup) (latest Backup, note string) {
 	return latest, note + " To restore such a backup anyway, type its id instead of latest."
 }
 
-// ChooseBackupToOffer returns the backup for people who have lost data. That is the latest restorable one, unless an earlier one is
-// kept and has data that newer ones lack. lacked then names that data, as part of a sentence. backups are newest first, and not empty.
-func ChooseBackupToOffer(backups []Backup) (offered Backup, lacked string) {
-	if kept, isFound := loss.ChooseBackup(ReadLosses(backups, time.Time{}).Backups, nil); isFound {
-		offered, _ = ops.Find(backups, func(b Backup) bool { return string(b.ID) == kept.ID })
-		return offered, cmp.Or(kept.UnnamedLoss, describeLoss(kept.Lost))
+// FindBackupBeforeLoss returns the backup that dbbot would offer in place of a chosen one, because the chosen one is
+// from after a loss. lacked names the data, as part of a sentence, or is empty. backups are newest first.
+func FindBackupBeforeLoss(backups []Backup, chosen ID) (earlier Backup, lacked string) {
+	position := slices.IndexFunc(backups, func(b Backup) bool { return b.ID == chosen })
+	if position < 0 {
+		return Backup{}, ""
 	}
 
-	for i, b := range backups[1:] {
-		if lost := b.listUnrecordedLosses(backups[i], backups[0]); len(lost) > 0 {
-			return b, describeLoss(lost)
+	kept, _ := loss.ChooseBackup(ReadLosses(backups)[position:], nil)
+	for i := position + 1; i < len(backups) && kept.ID != string(chosen); i++ {
+		if string(backups[i].ID) == kept.ID {
+			return backups[i], cmp.Or(kept.UnnamedLoss, describeLoss(kept.Lost))
+		}
+		if lost := backups[i].listUnrecordedLosses(backups[i-1], backups[position]); len(lost) > 0 {
+			return backups[i], describeLoss(lost)
 		}
 	}
-
-	offered, _ = LatestRestorable(backups)
-	return offered, ""
+	return Backup{}, ""
 }
 
 // listUnrecordedLosses returns what the newest backup lacks of a kept one. Version 0.10 has recorded no loss if a person
@@ -57,43 +58,6 @@ func (b Backup) listUnrecordedLosses(successor, newest Backup) []loss.LostTable 
 		return nil
 	}
 	return ops.Filter(newest.ListLossesSince(b), func(table loss.LostTable) bool { return !b.Expected.Covers(table) })
-}
-
-// FindBackupBeforeLoss returns the backup that dbbot would offer in place of a chosen one, because the chosen one is from after a
-// loss. If it is not, lacked is empty. backups are newest first.
-func FindBackupBeforeLoss(backups []Backup, chosen ID) (earlier Backup, lacked string) {
-	i := slices.IndexFunc(backups, func(b Backup) bool { return b.ID == chosen })
-	if i < 0 {
-		return Backup{}, ""
-	}
-
-	earlier, lacked = ChooseBackupToOffer(backups[i:])
-	if lacked == "" || earlier.ID == chosen {
-		return Backup{}, ""
-	}
-	return earlier, lacked
-}
-
-// recentLossTTL is how long people probably mean a loss between two backups when they ask for lost data. After that,
-// they have had its alarm for days, and the deletion was probably intended.
-const recentLossTTL = 7 * 24 * time.Hour
-
-// EarlierLoss is a loss between two backups. Its flags are false if dbbot could not read the live database.
-type EarlierLoss struct {
-	Age          time.Duration
-	HasNewerLoss bool // the live database lacks rows of the later backup
-	IsRepaired   bool // it lacks none of the earlier backup, except in tables such as sessions and jobs
-}
-
-// IsProbablyMeant decides whether the backup from before the loss is offered before the later one.
-func (e EarlierLoss) IsProbablyMeant() bool {
-	return e.Age < recentLossTTL && !e.HasNewerLoss && !e.IsRepaired
-}
-
-// IsAmbiguous reports whether only rows that are missing since the later backup speak against the earlier one. Users
-// may have deleted these on purpose.
-func (e EarlierLoss) IsAmbiguous() bool {
-	return e.Age < recentLossTTL && e.HasNewerLoss && !e.IsRepaired
 }
 
 // FindBackupBeforeLossOrDrop is FindBackupBeforeLoss, but also finds the backup before a migration of dbbot that has

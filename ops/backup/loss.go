@@ -16,7 +16,7 @@ const LossPrefix = "newer backups lack "
 const EndedLossTTL = 35 * 24 * time.Hour
 
 func describeLostTables(tables []loss.LostTable) string {
-	return joinSorted(ops.Map(tables, loss.LostTable.Describe))
+	return ops.JoinNames(slices.Sorted(slices.Values(ops.Map(tables, loss.LostTable.Describe))), len(tables))
 }
 
 func describeLoss(tables []loss.LostTable) string {
@@ -40,11 +40,6 @@ func (b Backup) listLosses() []loss.LostTable {
 	return b.KeepReason.LostTables
 }
 
-// PrecedesApprovedDeletion reports whether the backup is kept for rows that are gone on purpose.
-func (b Backup) PrecedesApprovedDeletion() bool {
-	return slices.ContainsFunc(b.listLosses(), loss.LostTable.IsApproved)
-}
-
 // DescribeLoss returns a part of a sentence. The backup must be kept for a loss.
 func (b Backup) DescribeLoss() string {
 	if tables := b.ListOpenLosses(); len(tables) > 0 {
@@ -64,14 +59,20 @@ func (b Backup) isKeptByPerson() bool {
 }
 
 // UpdateLosses returns the backups with the reasons and answers that follow from some steps. Before each step, it adds
-// the losses that the newest backup shows. A reason that has not changed keeps its address. backups are newest first.
+// the losses that the newest backup shows. A reason that has not changed keeps its address. backups are newest first,
+// and not empty.
 func UpdateLosses(backups []Backup, now time.Time, steps ...func(*loss.Record)) []Backup {
 	backups = slices.Clone(backups)
 	for _, step := range steps {
-		record := ReadLosses(backups, now)
-		addLossesOfNewest(&record, backups)
-		step(&record)
+		record := loss.Record{Backups: ReadLosses(backups), Answers: backups[0].Expected.Answers, Now: now}
+		compared := ops.Map(backups[0].listPredecessors(backups), func(b Backup) ID { return b.ID })
+		found := backups[0].FindLosses(backups[1:])
+		for i, b := range backups {
+			record.Backups[i].IsCompared = b.PassedVerification() && (i == 0 || slices.Contains(compared, b.ID))
+			record.Backups[i].Add(found[b.ID], backups[0].Finished)
+		}
 
+		step(&record)
 		for i, b := range backups {
 			backups[i].KeepReason = b.updateKeepReason(record.Backups[i], now)
 			backups[i].Expected.Answers = record.Answers
@@ -80,47 +81,32 @@ func UpdateLosses(backups []Backup, now time.Time, steps ...func(*loss.Record)) 
 	return backups
 }
 
-// ReadLosses returns what a store knows about losses. backups are newest first.
-func ReadLosses(backups []Backup, now time.Time) loss.Record {
-	record := loss.Record{Now: now}
-	if len(backups) == 0 {
-		return record
-	}
-
-	record.Answers = backups[0].Expected.Answers
-	compared := append(backups[0].listPredecessors(backups), backups[0])
-	for _, b := range backups {
-		known := loss.Backup{ID: string(b.ID), Started: b.Started, Lost: slices.Clone(b.listLosses())}
-		known.IsCompared = b.PassedVerification() && slices.ContainsFunc(compared, func(c Backup) bool { return c.ID == b.ID })
-		known.Rows = map[loss.TableName]int64{}
-		for name, count := range b.countRows(b, nil) {
-			known.Rows[name] = count.rows
-		}
-		known.IsDamaged = b.FailedVerification()
-		if b.IsKeptForLoss() && len(b.ListOpenLosses()) == 0 {
-			known.UnnamedLoss = b.DescribeLoss()
-		}
-		record.Backups = append(record.Backups, known)
-	}
-	return record
-}
-
-func addLossesOfNewest(record *loss.Record, backups []Backup) {
-	if len(backups) == 0 {
-		return
-	}
-
-	found := backups[0].FindLosses(backups[1:])
+// ReadLosses returns what is stored about the losses of each backup. backups are newest first.
+func ReadLosses(backups []Backup) (all []loss.Backup) {
 	for i, b := range backups {
-		for _, table := range found[b.ID] {
-			table.FoundAt = backups[0].Finished.UTC()
-			record.Backups[i].Add(table)
+		known := loss.Backup{
+			ID:        string(b.ID),
+			Started:   b.Started,
+			IsDamaged: b.FailedVerification(),
+			CountRows: func(name loss.TableName) int64 { return b.countRows(b, nil)[name].rows },
+			Lost:      slices.Clone(b.listLosses()),
 		}
+
+		if i > 0 && b.IsKeptForLoss() && len(b.ListOpenLosses()) == 0 { // 0.10 has recorded no tables
+			known.Lost = backups[i-1].ListLossesSince(b)
+			if len(known.Lost) == 0 {
+				known.Lost = []loss.LostTable{{}}
+				known.UnnamedLoss = b.DescribeLoss()
+			}
+		}
+		all = append(all, known)
 	}
+	return all
 }
 
 // updateKeepReason sets no limit until the last loss has ended. A backup that a person keeps stays kept by that person.
 func (b Backup) updateKeepReason(updated loss.Backup, now time.Time) *KeepReason {
+	updated.Lost = ops.Filter(updated.Lost, func(table loss.LostTable) bool { return table.Name != "" })
 	hasEnded := updated.End != loss.End{}
 	if !hasEnded && slices.Equal(updated.Lost, b.listLosses()) {
 		return b.KeepReason

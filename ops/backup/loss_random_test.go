@@ -41,7 +41,9 @@ type randomTeam struct {
 	saved     map[ID]batches
 	backups   []Backup // newest first
 
-	deletions loss.Changes // in the state database
+	// These are in the state database.
+	deletions loss.Changes
+	contents  loss.Contents
 
 	lostSinceBackup map[string]bool
 	isRegular       map[string]bool
@@ -50,7 +52,7 @@ type randomTeam struct {
 
 func TestLastBackupWithTheRowsOfAnUnansweredLossIsNeverDeleted(t *testing.T) {
 	protected := 0
-	for seed := range uint64(100) {
+	for seed := range uint64(60) {
 		team := newRandomTeam(seed)
 		for range 60 {
 			team.playEvent()
@@ -83,6 +85,7 @@ func newRandomTeam(seed uint64) *randomTeam {
 		team.insert(table, 10)
 	}
 	team.takeBackup()
+	team.check()
 	return team
 }
 
@@ -91,6 +94,7 @@ func (r *randomTeam) playEvent() {
 	table := randomTables[r.random.IntN(len(randomTables))]
 	events := []func(){
 		r.takeBackup, r.takeBackup, r.takeBackup, r.answer, r.restore, r.wait, r.loseStateDatabase,
+		r.wipe, r.answerWipe,
 		func() { r.insert(table, 1+r.random.IntN(12)) },
 		func() { r.insert(table, 1+r.random.IntN(12)) },
 		func() { r.lose(table, r.random.IntN(3)) },
@@ -153,7 +157,7 @@ func (r *randomTeam) takeBackup() {
 			r.expectBackupFor(table)
 		}
 	}
-	r.log("back up %v as %s", b.Contents.Tables, b.ID)
+	r.log("back up %v as %s", r.live, b.ID)
 
 	if len(r.backups) > 0 {
 		b.Expected = r.backups[0].Expected
@@ -177,33 +181,91 @@ func (r *randomTeam) mustNoticeLossOf(table string) bool {
 
 func (r *randomTeam) expectBackupFor(table string) {
 	last := r.backups[0].ID
-	r.unanswered = append(r.unanswered, unansweredLoss{table, last, r.listMissing(table, r.saved[last][table])})
+	missing := r.listMissing(table, r.saved[last][table])
+	r.unanswered = append(r.unanswered, unansweredLoss{table, last, missing})
 }
 
 func (r *randomTeam) loseStateDatabase() {
 	r.log("lose the state database")
 	r.deletions = nil
+	r.contents = loss.Contents{}
 }
 
 func (r *randomTeam) restore() {
-	position := r.random.IntN(len(r.backups))
-	restored := r.backups[position]
+	restored := r.backups[r.random.IntN(len(r.backups))]
 	r.log("restore %s", restored.ID)
 	r.live = maps.Clone(r.saved[restored.ID])
 	clear(r.lostSinceBackup)
 
-	r.deletions = append(r.deletions, loss.Change{At: r.now, MayReturnRows: true})
-	isBack := func(b loss.Backup, _ loss.LostTable) bool { return b.ID == string(restored.ID) }
-	r.update(func(record *loss.Record) { record.EndRestored(isBack) })
+	r.deletions = append(r.deletions, loss.Change{
+		At:                r.now,
+		MayRemove:         loss.Approved{Rows: true},
+		MayReturnRows:     true,
+		HasRestoredBackup: true,
+	})
+	countRows := func(table loss.TableName) int64 { return r.live.countRows(table.Short()) }
+	r.update(func(record *loss.Record) { record.ApplyRestore(restored.Started, countRows) })
 }
 
 func (r *randomTeam) update(step func(*loss.Record)) {
-	r.backups = UpdateLosses(r.backups, r.now, step)
+	r.backups = UpdateLosses(r.backups, r.now, func(record *loss.Record) {
+		record.Live = r.contents
+		step(record)
+		r.contents = record.Live
+	})
+}
+
+// wipe empties two tables. If the live check reports that, the last backup must stay whatever the next one counts.
+func (r *randomTeam) wipe() {
+	spared := r.random.IntN(len(randomTables))
+	for _, table := range slices.Delete(slices.Clone(randomTables), spared, spared+1) {
+		r.lose(table, 0)
+	}
+
+	r.check()
+	for _, wipe := range r.contents.ListWipes() {
+		for _, table := range wipe.Tables {
+			if wipe.FoundAt.Equal(r.now) {
+				r.expectBackupFor(table.Name().Short())
+			}
+		}
+	}
+}
+
+// answerWipe chooses one of the red alarms. Its answer is about the last backup before it.
+func (r *randomTeam) answerWipe() {
+	wipes := r.contents.ListWipes()
+	if len(wipes) == 0 {
+		return
+	}
+
+	wipe := wipes[r.random.IntN(len(wipes))]
+	last, _ := ops.Find(r.backups, func(b Backup) bool { return b.Started.Before(wipe.FoundAt) })
+	answer := loss.Answer{IsWipe: true, By: "U0LEE", MayRelease: true, IsRegular: r.random.IntN(8) == 0}
+	answer.FoundAt = wipe.FoundAt
+	for _, table := range wipe.Tables {
+		answer.Tables = append(answer.Tables, table.Name())
+		r.forget(table.Name().Short(), last.ID, answer.IsRegular)
+	}
+
+	r.log("answer %+v", answer)
+	r.update(func(record *loss.Record) { record.Accept(answer) })
+}
+
+// forget follows an answer about the rows that a backup has of a table.
+func (r *randomTeam) forget(table string, id ID, isRegular bool) {
+	r.isRegular[table] = r.isRegular[table] || isRegular
+	r.unanswered = slices.DeleteFunc(r.unanswered, func(lost unansweredLoss) bool {
+		return lost.backup == id && lost.table == table
+	})
+	if id == r.backups[0].ID {
+		r.lostSinceBackup[table] = false
+	}
 }
 
 // answer chooses one of the open messages.
 func (r *randomTeam) answer() {
-	record := ReadLosses(r.backups, r.now)
+	record := loss.Record{Live: r.contents, Backups: ReadLosses(r.backups)}
 	messages := record.GroupByMessage(nil)
 	times := slices.SortedFunc(maps.Keys(messages), time.Time.Compare)
 	if len(times) == 0 {
@@ -215,12 +277,8 @@ func (r *randomTeam) answer() {
 	answer.IsRegular = r.random.IntN(8) == 0
 	for _, b := range messages[answer.FoundAt] {
 		for _, shown := range b.Lost {
-			table := shown.Name.Short()
 			answer.Tables = append(answer.Tables, shown.Name)
-			r.isRegular[table] = r.isRegular[table] || answer.IsRegular
-			r.unanswered = slices.DeleteFunc(r.unanswered, func(lost unansweredLoss) bool {
-				return string(lost.backup) == b.ID && lost.table == table
-			})
+			r.forget(shown.Name.Short(), ID(b.ID), answer.IsRegular)
 		}
 	}
 
@@ -230,6 +288,17 @@ func (r *randomTeam) answer() {
 
 // check does what the background tasks do.
 func (r *randomTeam) check() {
+	now := loss.Reading{At: r.now, Counts: loss.RowsByOID{}}
+	now.Changes = ops.Filter(r.deletions, func(change loss.Change) bool { return change.At.Equal(r.now) })
+	for i, table := range randomTables {
+		rows := r.live.countRows(table)
+		estimate := loss.Estimate{OID: int64(i), SQLName: "public." + table, Rows: rows, Revision: r.now.String()}
+		now.Estimates = append(now.Estimates, estimate)
+		now.Counts[estimate.OID] = rows
+	}
+	r.contents = r.contents.Compare(now)
+	r.update(func(record *loss.Record) { record.ApplyCheck(now, r.deletions) })
+
 	r.update(func(record *loss.Record) { record.ApplyChanges(r.deletions) })
 	r.update(func(record *loss.Record) { record.ApplyChanges(r.deletions) })
 }

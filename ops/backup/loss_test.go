@@ -182,7 +182,7 @@ func TestLossThatFollowsARestoreIsFoundAgain(t *testing.T) {
 		if anomalies := DescribeAnomalies(all[1], all[2:]); len(anomalies) > 0 {
 			t.Errorf("the backup from before the restore is unusual: %q", anomalies)
 		}
-		if offered, _ := ChooseBackupToOffer(all[1:]); offered.ID != all[4].ID {
+		if offered, _ := FindBackupBeforeLoss(all, all[1].ID); offered.ID != all[4].ID {
 			t.Errorf("until the next backup, dbbot offers %s, want the one with the rows", offered.ID)
 		}
 		if last, lost := findLoss(all); lost != want || lost != "" && last.ID != all[4].ID {
@@ -207,8 +207,7 @@ func TestLossEndsWithItsLastTableAndItsBackupStays35Days(t *testing.T) {
 		}
 
 		copy(all, UpdateLosses(all, noon, func(record *loss.Record) {
-			record.Backups[2].Add(loss.LostTable{Name: "public.a"})
-			record.Backups[2].Add(loss.LostTable{Name: "public.b"})
+			record.Backups[2].Add([]loss.LostTable{{Name: "public.a"}, {Name: "public.b"}}, noon)
 		}))
 		restore("public.a")
 		if !kept.IsKeptForLoss() || strings.Contains(kept.DescribeLoss(), "a (") || !staysAfter(2*EndedLossTTL) {

@@ -43,14 +43,16 @@ func (r *Record) Accept(answer Answer) {
 
 	if answer.IsWipe {
 		r.Live = r.Live.forgetWipe(answer.FoundAt)
-		return
+	} else {
+		r.Answers.AcceptBackup(newest.Started, r.Now)
 	}
+}
 
-	r.Answers.AcceptBackup(newest.Started, r.Now)
-	for i, b := range r.Backups {
-		if b.UnnamedLoss != "" && answer.FoundAt.IsZero() && b.Started.Before(newest.Started) {
-			r.Backups[i].End = end
-		}
+// Release precedes the removal of a backup's protection, and keeps its losses from being found again.
+func (r *Record) Release(id string) {
+	released, _ := ops.Find(r.Backups, func(b Backup) bool { return b.ID == id })
+	if slices.ContainsFunc(released.Lost, func(table LostTable) bool { return table.RestoredAt.IsZero() }) {
+		r.Answers.AcceptBackup(r.Backups[0].Started, r.Now)
 	}
 }
 

@@ -35,50 +35,38 @@ func (c Changes) SumApproved() (all Approved) {
 	return all
 }
 
-// shortfall is a detector's evidence that a table lacks rows.
-type shortfall struct {
-	names      []TableName // of the table, and of its partitions or parents if those are known
-	rows       int64
-	isDropped  bool
-	isEstimate bool
-}
-
-// explain decides whether approved requests have deleted the missing rows.
+// explain decides whether approved requests have deleted the rows that a table lacks. estimate is nil if they are counted.
 //
 // Of counted rows, only the few that an application deletes meanwhile may be unexplained. A far larger deletion
 // explains nothing, because most of its rows were not among the counted ones. Of estimated rows, half are enough, and
 // so is a request that has not counted its rows.
-func (c Changes) explain(missing shortfall) bool {
+func (c Changes) explain(lost LostTable, estimate *Estimate) bool {
+	names := []TableName{lost.Name}
+	if estimate != nil {
+		names = append(names, ops.Map(estimate.Relatives, ParseTableName)...)
+	}
+
 	var deleted, maybeDeleted int64
 	for _, change := range c {
 		if change.MayReturnRows {
 			deleted = 0
 		}
-		for _, name := range missing.names {
+		for _, name := range names {
 			deleted += change.Counted.Deleted[string(name)]
 		}
 		maybeDeleted += change.Counted.MaybeDeleted
 	}
 
+	missing := lost.RowsBefore - lost.Rows
 	switch {
-	case missing.isEstimate && c.SumApproved().Rows:
+	case estimate != nil && c.SumApproved().Rows:
 		return true
-	case missing.isDropped:
+	case lost.IsDropped:
 		return false
-	case missing.isEstimate:
-		return 2*(deleted+maybeDeleted) >= missing.rows
+	case estimate != nil:
+		return 2*(deleted+maybeDeleted) >= missing
 	}
-	return missing.rows-deleted < min(minRowDifference, deleted) && deleted <= 2*missing.rows
-}
-
-// FindOldestComparedLoss returns the time since which ApplyChanges needs the changes, or zero if it needs none.
-func (r *Record) FindOldestComparedLoss() (since time.Time) {
-	for b, table := range r.listTables() {
-		if b.IsCompared && table.RestoredAt.IsZero() {
-			since = b.Started
-		}
-	}
-	return since
+	return missing-deleted < min(minRowDifference, deleted) && deleted <= 2*missing
 }
 
 // ApplyChanges ends the losses that approved requests explain. It also notes if such rows may have returned since,
@@ -91,8 +79,7 @@ func (r *Record) ApplyChanges(changes Changes) {
 
 		newer, _ := ops.Find(r.Backups, func(newer Backup) bool { return !newer.Started.After(table.FoundAt) })
 		between := ops.Filter(changes, func(c Change) bool { return !c.At.Before(b.Started) && !c.At.After(newer.Started) })
-		missing := shortfall{names: []TableName{table.Name}, rows: table.RowsBefore - table.Rows, isDropped: table.IsDropped}
-		if table.IsOpen() && Changes(between).explain(missing) {
+		if table.IsOpen() && Changes(between).explain(*table, nil) {
 			table.ApprovedAt = newer.Started
 			b.End = End{By: "deletion", Why: "it is the last one before an approved deletion"}
 		}

@@ -3,14 +3,20 @@ package loss
 import (
 	"slices"
 	"time"
+
+	"github.com/dbbot/dbbot/ops"
 )
 
 // EndRestored ends the loss of each table whose rows are back. A wipe ends with its tables, at the next live check.
 func (r *Record) EndRestored(isBack func(Backup, LostTable) bool) {
+	r.endTables(End{By: "restore", Why: "its rows were restored"}, isBack)
+}
+
+func (r *Record) endTables(end End, isBack func(Backup, LostTable) bool) {
 	for b, table := range r.listTables() {
 		if table.IsOpen() && isBack(*b, *table) {
 			table.RestoredAt = r.Now.UTC()
-			b.End = End{By: "restore", Why: "its rows were restored"}
+			b.End = end
 		}
 	}
 }
@@ -29,20 +35,17 @@ func (r *Record) ApplyRestore(from time.Time, countRows func(TableName) int64) {
 	})
 }
 
-// endWipes lets estimates end a loss only until the next backup. Later, the application has had time to write as many
-// new rows, so the backup with the old ones waits for a restore or an answer.
+// endWipes ends the wipes whose tables have rows again. Estimates cannot tell new rows from restored ones, so they let
+// no backup expire. After the next backup, they also leave the loss open for that detector.
 func (r *Record) endWipes(now Reading, changes Changes) {
-	var open []Wipe
-	for _, wipe := range r.Live.ListWipes() {
-		if r.lacksData(wipe, now, changes) {
-			open = append(open, wipe)
-			continue
-		}
+	lacksData := func(wipe Wipe) bool { return r.lacksData(wipe, now, changes) }
+	open := ops.Filter(r.Live.ListWipes(), lacksData)
 
-		r.EndRestored(func(b Backup, table LostTable) bool {
-			return b.ID == r.Backups[0].ID && r.belongsToWipe(b, table, wipe.FoundAt)
-		})
-	}
+	end := End{By: "restore", Why: "dbbot has not checked that its rows are back", NeedsRelease: true}
+	r.endTables(end, func(b Backup, table LostTable) bool {
+		wipe, isWiped := r.findWipe(b, table)
+		return isWiped && b.ID == r.Backups[0].ID && !lacksData(wipe)
+	})
 	r.Live = r.Live.withWipes(open)
 }
 
@@ -57,7 +60,8 @@ func (r *Record) lacksData(wipe Wipe, now Reading, changes Changes) bool {
 	}
 
 	isRestore := func(change Change) bool { return change.HasRestoredBackup && change.At.After(wipe.FoundAt) }
-	waitsForAll := len(isOpen) == 0 && !slices.ContainsFunc(changes, isRestore)
+	wasRestored := len(r.Backups) > 0 && slices.ContainsFunc(changes, isRestore)
+	waitsForAll := len(isOpen) == 0 && !wasRestored
 	lacksRows := func(table Table) bool {
 		isMostMissing := 2*now.describeLoss(table).Rows < table.Rows
 		return isMostMissing && (waitsForAll || isOpen[table.Name()])

@@ -25,18 +25,25 @@ func (r *Record) ApplyCheck(now Reading, changes Changes) {
 }
 
 // keepBackup adds a table of a wipe to the last backup before it, if that has its rows. A backup from after the last
-// good time must show that it still has them.
+// good time counts only if the table had not begun to shrink.
 func (r *Record) keepBackup(wipe Wipe, table Table, found LostTable) {
-	i := slices.IndexFunc(r.Backups, func(b Backup) bool {
-		isGood := !b.Started.After(wipe.LastGoodAt) || !HasShrunk(b.Rows[found.Name], table.Rows)
-		return b.IsCompared && b.Started.Before(wipe.FoundAt) && isGood
-	})
-	if i < 0 || r.Backups[i].Rows[found.Name] <= found.Rows {
+	var b *Backup
+	for i, next := range slices.Backward(r.Backups) {
+		if !next.IsCompared || !next.Started.Before(wipe.FoundAt) {
+			continue
+		}
+
+		rows := next.CountRows(found.Name)
+		hasShrunk := table.isNearlyEmptyWith(rows) || (b != nil && HasShrunk(rows, b.CountRows(found.Name)))
+		if !next.Started.After(wipe.LastGoodAt) || !hasShrunk {
+			b = &r.Backups[i]
+		}
+	}
+	if b == nil || b.CountRows(found.Name) <= found.Rows {
 		return
 	}
 
-	b := &r.Backups[i]
-	found.RowsBefore = b.Rows[found.Name]
+	found.RowsBefore = b.CountRows(found.Name)
 	found.FoundAt = wipe.FoundAt.UTC()
 	b.Lost = slices.DeleteFunc(b.Lost, func(known LostTable) bool {
 		return known.hasSameName(found) && known.hasEndedBefore(wipe.FoundAt)

@@ -29,11 +29,6 @@ func (c Contents) withWipes(wipes []Wipe) Contents {
 	return c
 }
 
-// HasWipeFoundAt reports whether the check of this time has found a new loss.
-func (c Contents) HasWipeFoundAt(at time.Time) bool {
-	return slices.ContainsFunc(c.ListWipes(), func(w Wipe) bool { return w.FoundAt.Equal(at) })
-}
-
 // ListTables returns all tables whose estimates a check needs: the watched ones, and those of open losses.
 func (c Contents) ListTables() []Table { return slices.Concat(c.Tables, c.listLostTables()) }
 

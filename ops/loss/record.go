@@ -26,12 +26,12 @@ type Record struct {
 type Backup struct {
 	ID         string
 	Started    time.Time
-	Rows       map[TableName]int64 // without the tables that it leaves out
-	IsCompared bool                // it is one of the verified backups that say what is usual
-	IsDamaged  bool                // it has failed its verification
+	CountRows  func(TableName) int64 // 0 if it leaves them out
+	IsCompared bool                  // it is one of the verified backups that say what is usual
+	IsDamaged  bool                  // it has failed its verification
 
 	Lost        []LostTable // whose rows it is kept for
-	UnnamedLoss string      // describes a loss that 0.10 has recorded without its tables
+	UnnamedLoss string      // what 0.10 has recorded instead of tables; Lost then has one without a name
 	End         End         // set if a loss has just ended
 }
 
@@ -41,11 +41,14 @@ type End struct {
 	NeedsRelease bool // the backup does not expire
 }
 
-// Add records a detector's evidence, unless the loss is known already.
-func (b *Backup) Add(found LostTable) {
-	known, isKnown := ops.Find(b.Lost, found.hasSameName)
-	if !isKnown || (!known.IsOpen() && !known.Explains(found)) {
-		b.Lost = append(slices.DeleteFunc(b.Lost, found.hasSameName), found)
+// Add records the evidence of a newer backup, unless the loss is known already.
+func (b *Backup) Add(tables []LostTable, foundAt time.Time) {
+	for _, found := range tables {
+		found.FoundAt = foundAt.UTC()
+		known, isKnown := ops.Find(b.Lost, found.hasSameName)
+		if !isKnown || (!known.IsOpen() && !known.Explains(found)) {
+			b.Lost = append(slices.DeleteFunc(b.Lost, found.hasSameName), found)
+		}
 	}
 }
 
@@ -56,7 +59,8 @@ type Scope struct {
 }
 
 func (s Scope) includes(table LostTable) bool {
-	return slices.Contains(s.Tables, table.Name) && (s.FoundAt.IsZero() || s.FoundAt.Equal(table.FoundAt))
+	isNamed := table.Name == "" || slices.Contains(s.Tables, table.Name)
+	return isNamed && (s.FoundAt.IsZero() || s.FoundAt.Equal(table.FoundAt))
 }
 
 // GroupByMessage returns the open losses that newer backups show, by the time that identifies each. The backups of a
@@ -65,19 +69,12 @@ func (r *Record) GroupByMessage(shown []Scope) map[time.Time][]Backup {
 	losses := map[time.Time][]Backup{}
 	for _, b := range r.Backups[1:] {
 		tablesByTime := map[time.Time][]LostTable{}
-		if b.UnnamedLoss != "" {
-			tablesByTime[time.Time{}] = nil
-		}
-
 		for _, table := range ops.Filter(b.Lost, LostTable.IsOpen) {
-			scope, isShown := ops.Find(shown, func(s Scope) bool { return s.includes(table) })
-			if _, isWiped := r.findWipe(b, table); isWiped && !isShown {
-				continue
+			if scope, isShown := ops.Find(shown, func(s Scope) bool { return s.includes(table) }); isShown {
+				tablesByTime[scope.FoundAt.UTC()] = append(tablesByTime[scope.FoundAt.UTC()], table)
+			} else if _, isWiped := r.findWipe(b, table); !isWiped {
+				tablesByTime[table.FoundAt] = append(tablesByTime[table.FoundAt], table)
 			}
-			if !isShown {
-				scope.FoundAt = table.FoundAt
-			}
-			tablesByTime[scope.FoundAt.UTC()] = append(tablesByTime[scope.FoundAt.UTC()], table)
 		}
 
 		for foundAt, tables := range tablesByTime {
@@ -96,7 +93,7 @@ func ChooseBackup(backups []Backup, tables []TableName) (_ Backup, isFound bool)
 			isLacked := table.IsOpen() || backups[0].Started.Before(table.RestoredAt)
 			return isLacked && (len(tables) == 0 || slices.Contains(tables, table.Name))
 		})
-		if !b.IsDamaged && (len(b.Lost) > 0 || b.UnnamedLoss != "") {
+		if !b.IsDamaged && len(b.Lost) > 0 {
 			return b, true
 		}
 	}

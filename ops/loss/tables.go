@@ -90,8 +90,7 @@ func (r Reading) describeLoss(table Table) LostTable {
 
 func (r Reading) wasDeletedByRequests(table Table) bool {
 	estimate, exists := r.findEstimate(table)
-	names := append(ops.Map(estimate.Relatives, ParseTableName), table.Name())
-	return r.Changes.explain(shortfall{names: names, rows: table.Rows, isDropped: !exists, isEstimate: true})
+	return r.Changes.explain(LostTable{Name: table.Name(), RowsBefore: table.Rows, IsDropped: !exists}, &estimate)
 }
 
 // updateTables returns the tables with which the next check compares.

@@ -176,6 +176,7 @@ func TestLossOfAnOlderVersionEndsWithARestoreOfItsTables(t *testing.T) {
 	testkit.FailOnError(t, f.Keep(t.Context(), "orders", full, older))
 
 	isOrders := func(_ loss.Backup, table loss.LostTable) bool { return table.Name == "public.orders" }
-	testkit.FailOnError(t, f.RecordRestoredTables(t.Context(), "orders", isOrders))
+	_, err := f.UpdateLosses(t.Context(), "orders", func(record *loss.Record) { record.EndRestored(isOrders) })
+	testkit.FailOnError(t, err)
 	f.expectState(full, "35 days")
 }
