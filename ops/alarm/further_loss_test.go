@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/problem"
 )
 
@@ -48,5 +49,25 @@ func expectOwnIncident(t *testing.T, first, second problem.Problem) {
 				t.Errorf("updates = %+v, want a new incident", updates)
 			}
 		})
+	}
+}
+
+func TestAnsweredLossReturnsOnlyIfItsAnswerWasNotStoredInTime(t *testing.T) {
+	now := time.Date(2026, 11, 22, 12, 0, 0, 0, time.UTC)
+	wipe := withProblem("shop", problem.DataWiped)
+	wipe.LossFoundAt = now
+	result := CheckResult{
+		Observations: []problem.Problem{wipe},
+		IsWatched:    func(string, problem.Kind) bool { return true },
+		ChannelOf:    func(string) string { return "C0ORDERS" },
+		NewToken:     func() string { return "token" },
+	}
+	answer := Response{Who: ops.PersonID{User: "U0LEE"}, At: now}
+	answered := State{}.Evaluate(result, now).State.CloseAsIntended(wipe, answer).State
+
+	for delay, want := range map[time.Duration]int{time.Second: 0, time.Minute: 1} {
+		if raised := answered.Evaluate(result, now.Add(delay)).RaisedAlarms; len(raised) != want {
+			t.Errorf("after %s: raised = %+v, want %d", delay, raised, want)
+		}
 	}
 }
