@@ -96,7 +96,7 @@ func TestBackupKeptForLostRowsOrWrongClockRaisesAlarm(t *testing.T) {
 	n.storedBackups = append(n.storedBackups, newVerifiedBackup(n.now.AddDate(0, 0, -9), func(b *backup.Backup) {
 		b.KeepReason = &backup.KeepReason{By: ops.DbbotUser, Why: "newer backups lack public.orders (0, and 1000 before)"}
 	}))
-	want := "Data of orders may be lost: warning / Newer backups lack public.orders (0, and 1000 before). " +
+	want := "Data of orders may be lost: warning / The table orders went from 1,000 rows to 0. " +
 		"dbbot keeps the backup from "
 	if messages := n.advanceAndTick(t, 0) + n.advanceAndTick(t, minute); !strings.Contains(messages, want) {
 		t.Errorf("messages = %s\nwant\n%s", messages, want)

@@ -108,7 +108,7 @@ func TestWatchedMigrationExplainsOnlyWhatFollowsIt(t *testing.T) {
 		stored := []backup.Backup{{}, {Manifest: backup.Manifest{ID: "older"}}}
 		stored[0].Started = at
 		stored[1].Started = at.Add(-time.Hour)
-		stored[1].KeepReason = &backup.KeepReason{LostTables: []loss.LostTable{{IsDropped: true}}}
+		stored[1].KeepReason = &backup.KeepReason{LostTables: []loss.LostTable{{Name: "public.a", IsDropped: true}}}
 		found, err := tools.CheckBackups(t.Context(), "orders", stored, nil)
 		testkit.FailOnError(t, err)
 
