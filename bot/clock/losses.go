@@ -77,7 +77,9 @@ func (bc *backupCheck) observeLosses(ctx context.Context) error {
 func addEndedLosses(results, open []problem.Problem, kind problem.Kind) []problem.Problem {
 	for _, known := range open {
 		if known.Kind == kind && !slices.ContainsFunc(results, known.IsSame) {
-			results = append(results, problem.Problem{Database: known.Database, Kind: kind, LossFoundAt: known.LossFoundAt})
+			ended := kind.AbsentFrom(known.Database)
+			ended.LossFoundAt = known.LossFoundAt
+			results = append(results, ended)
 		}
 	}
 	return results

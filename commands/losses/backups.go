@@ -75,7 +75,7 @@ func (t Tools) applyApprovals(ctx context.Context, database string, stored []bac
 	return updated, err
 }
 
-// describeAnomalies finds no problem if the newest backup is like those before it, or if a loss explains the difference.
+// describeAnomalies reports how the newest backup differs from those before it, unless a loss explains that.
 func describeAnomalies(database string, stored []backup.Backup) problem.Problem {
 	p := problem.BackupUnusual.AbsentFrom(database)
 	anomalies := strings.Join(backup.DescribeAnomalies(stored[0], stored[1:]), " ")

@@ -79,7 +79,9 @@ func (t Tools) listNamedTables(ctx context.Context, p rewindPlan) (names []strin
 	stored := t.tryListBackups(ctx, p.Alias)
 	for _, kept := range stored {
 		if !p.Point.At.After(kept.Started) {
-			names = append(names, ops.Map(kept.ListOpenLosses(), func(l loss.LostTable) string { return string(l.Name) })...)
+			for _, table := range kept.ListOpenLosses() {
+				names = append(names, string(table.Name))
+			}
 		}
 	}
 

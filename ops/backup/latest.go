@@ -49,8 +49,8 @@ func FindBackupBeforeLoss(backups []Backup, chosen ID) (earlier Backup, lacked s
 	return Backup{}, ""
 }
 
-// listUnrecordedLosses returns what the newest backup lacks of a kept one. Version 0.10 has recorded no loss if a person
-// kept the backup already.
+// listUnrecordedLosses returns what the newest backup lacks of a kept one. Version 0.10 has recorded no loss if a
+// person kept the backup already.
 func (b Backup) listUnrecordedLosses(successor, newest Backup) []loss.LostTable {
 	isKeptWithoutLoss := b.KeepReason != nil && len(b.listLosses()) == 0 && !b.FailedVerification()
 	wasIntended := b.Started.Before(b.Expected.AcceptedAt)

@@ -152,7 +152,8 @@ func (r *randomTeam) takeBackup() {
 	b := newBackup(r.now)
 	b.Contents = Inventory{HasRoots: true}
 	for _, table := range randomTables {
-		b.Contents.Tables = append(b.Contents.Tables, Table{Schema: "public", Name: table, Rows: r.live.countRows(table)})
+		counted := Table{Schema: "public", Name: table, Rows: r.live.countRows(table)}
+		b.Contents.Tables = append(b.Contents.Tables, counted)
 		if r.mustNoticeLossOf(table) {
 			r.expectBackupFor(table)
 		}

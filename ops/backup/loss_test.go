@@ -64,7 +64,9 @@ func TestLossIsFoundInTheLastBackupWithItsRows(t *testing.T) {
 			want: "e (500, and 1500 before)",
 		},
 		"a similar name is no partition": {
-			nights: []string{"orders_2026=5", "orders_2025=900"}, wantIndex: 1, want: "orders_2025",
+			nights:    []string{"orders_2026=5", "orders_2025=900"},
+			wantIndex: 1,
+			want:      "orders_2025",
 		},
 		"a deletion over three nights": {
 			nights: []string{"orders=640", "orders=800", "orders=1000", "orders=1000"}, wantIndex: 2,
@@ -146,7 +148,9 @@ func TestIntendedChangeBecomesUsualAndHidesNoLaterLoss(t *testing.T) {
 		"the next night": {later: []string{"orders=510"}},
 		"a later loss":   {later: []string{"orders=100"}, want: "orders (100, and 500 before)"},
 		"the accepted backup is damaged": {
-			later: []string{"orders=100"}, isAcceptedFailed: true, want: "orders (100, and 1000 before)",
+			later:            []string{"orders=100"},
+			isAcceptedFailed: true,
+			want:             "orders (100, and 1000 before)",
 		},
 	} {
 		all := newBackupsWithTables(t, append(tt.later, "orders=500", "orders=1000", "orders=1000", "orders=1000")...)
@@ -177,7 +181,8 @@ func TestLossThatFollowsARestoreIsFoundAgain(t *testing.T) {
 	for rows, want := range map[string]string{"orders=1000": "", "orders=500": "orders (500, and 1000 before)"} {
 		all := newBackupsWithTables(t, rows, "orders=500", "orders=500", "orders=500", "orders=1000")
 		restored := loss.LostTable{Name: "public.orders", Rows: 500, RowsBefore: 1000, RestoredAt: all[1].Finished}
-		all[4].KeepReason = &KeepReason{By: "restore", Until: noon.Add(EndedLossTTL), LostTables: []loss.LostTable{restored}}
+		all[4].KeepReason = &KeepReason{By: "restore", Until: noon.Add(EndedLossTTL)}
+		all[4].KeepReason.LostTables = []loss.LostTable{restored}
 
 		if anomalies := DescribeAnomalies(all[1], all[2:]); len(anomalies) > 0 {
 			t.Errorf("the backup from before the restore is unusual: %q", anomalies)

@@ -66,9 +66,9 @@ func CompareCounts(saved []Table, live []LiveTable) []TableCount {
 const minEstimatedLossShare = 0.1
 
 // CountLostRows returns by how many rows the live table is known to be smaller.
-func (c TableCount) CountLostRows() int64 {
-	missing := max(0, c.SavedRows-c.LiveRows)
-	if c.IsUnknown || (c.IsEstimate && float64(missing) < minEstimatedLossShare*float64(c.SavedRows)) {
+func (t TableCount) CountLostRows() int64 {
+	missing := max(0, t.SavedRows-t.LiveRows)
+	if t.IsUnknown || (t.IsEstimate && float64(missing) < minEstimatedLossShare*float64(t.SavedRows)) {
 		return 0
 	}
 	return missing

@@ -35,7 +35,7 @@ func (c Changes) SumApproved() (all Approved) {
 	return all
 }
 
-// explain decides whether approved requests have deleted the rows that a table lacks. estimate is nil if they are counted.
+// explain decides whether approved requests have deleted a table's missing rows. estimate is nil if they are counted.
 //
 // Of counted rows, only the few that an application deletes meanwhile may be unexplained. A far larger deletion
 // explains nothing, because most of its rows were not among the counted ones. Of estimated rows, half are enough, and
@@ -78,7 +78,9 @@ func (r *Record) ApplyChanges(changes Changes) {
 		}
 
 		newer, _ := ops.Find(r.Backups, func(newer Backup) bool { return !newer.Started.After(table.FoundAt) })
-		between := ops.Filter(changes, func(c Change) bool { return !c.At.Before(b.Started) && !c.At.After(newer.Started) })
+		between := ops.Filter(changes, func(change Change) bool {
+			return !change.At.Before(b.Started) && !change.At.After(newer.Started)
+		})
 		if table.IsOpen() && Changes(between).explain(*table, nil) {
 			table.ApprovedAt = newer.Started
 			b.End = End{By: "deletion", Why: "it is the last one before an approved deletion"}

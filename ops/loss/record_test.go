@@ -80,6 +80,9 @@ func TestWipeKeepsTheLastBackupWithItsRows(t *testing.T) {
 
 func TestAnswerCoversOnlyTheTablesOfItsMessage(t *testing.T) {
 	both := []TableName{"table1", "table2"}
+	answerWipe := func(at time.Time, tables []TableName) Answer {
+		return Answer{Scope: Scope{FoundAt: at, Tables: tables}, IsWipe: true}
+	}
 	older := Scope{Tables: []TableName{"table1", "table2", "small"}}
 	for name, tt := range map[string]struct {
 		answer Answer
@@ -87,9 +90,9 @@ func TestAnswerCoversOnlyTheTablesOfItsMessage(t *testing.T) {
 		want   string
 	}{
 		"none":                 {want: "table1 table2; small"},
-		"the red alarm":        {answer: Answer{IsWipe: true, Scope: Scope{wipeFoundAt, both}}, want: "; small"},
-		"an older red alarm":   {answer: Answer{IsWipe: true, Scope: Scope{wipeFoundAt, nil}}, want: "; table1 table2, small"},
-		"another red alarm":    {answer: Answer{IsWipe: true, Scope: Scope{firstCheck, both}}, want: "table1 table2; small"},
+		"the red alarm":        {answer: answerWipe(wipeFoundAt, both), want: "; small"},
+		"an older red alarm":   {answer: answerWipe(wipeFoundAt, nil), want: "; table1 table2, small"},
+		"another red alarm":    {answer: answerWipe(firstCheck, both), want: "table1 table2; small"},
 		"an older alarm stays": {shown: []Scope{older}, want: "table1 table2; table1 table2 small"},
 		"an older alarm ends":  {answer: Answer{Scope: older}, want: "; "},
 		"one of its tables":    {answer: Answer{Scope: Scope{Tables: both[:1]}}, want: "table1 table2; small"},

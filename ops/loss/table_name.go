@@ -14,9 +14,9 @@ var quoteRemover = strings.NewReplacer(`""`, `"`, `"`, "")
 func ParseTableName(quoted string) TableName { return TableName(quoteRemover.Replace(quoted)) }
 
 // Short returns the name as people know it: Order.
-func (n TableName) Short() string { return strings.TrimPrefix(string(n), "public.") }
+func (t TableName) Short() string { return strings.TrimPrefix(string(t), "public.") }
 
 // WithoutDigits returns what the names of tables for different periods usually have in common.
-func (n TableName) WithoutDigits() string {
-	return strings.Join(strings.FieldsFunc(string(n), unicode.IsDigit), "")
+func (t TableName) WithoutDigits() string {
+	return strings.Join(strings.FieldsFunc(string(t), unicode.IsDigit), "")
 }

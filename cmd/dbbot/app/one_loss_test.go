@@ -59,7 +59,8 @@ func (w *world) expectLossAlarms(want ...problem.Kind) {
 }
 
 func (w *world) fillLargeTables() {
-	w.exec("INSERT INTO stock SELECT generate_series(1, 2000)", "INSERT INTO prices TABLE stock", "ANALYZE stock, prices")
+	w.exec("INSERT INTO stock SELECT generate_series(1, 2000)", "INSERT INTO prices TABLE stock",
+		"ANALYZE stock, prices")
 }
 
 func TestIntendedLossIsNotAskedAboutAgain(t *testing.T) {

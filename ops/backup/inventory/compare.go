@@ -74,8 +74,8 @@ func (c *comparison) compareTables(want, got backup.Inventory, excludedTables []
 	}
 }
 
-// partitionsWithEqualParentTotal names the partitions of all partitioned tables that have the same total number of rows on
-// both sides. Their single row counts may differ: PostgreSQL distributes rows by a hash of an enum's value, whose
+// partitionsWithEqualParentTotal names the partitions of all partitioned tables that have the same total number of rows
+// on both sides. Their single row counts may differ: PostgreSQL distributes rows by a hash of an enum's value, whose
 // internal number is different in each database.
 func partitionsWithEqualParentTotal(want, got []backup.Table) map[string]bool {
 	roots := map[string]string{} // the backup's own tables may lack PartitionRoot if an older version of dbbot took it

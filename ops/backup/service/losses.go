@@ -70,8 +70,12 @@ func (s *Service) RecordRestore(ctx context.Context, database string, from time.
 }
 
 // UpdateExpectedChanges changes the answers that people have given about a database.
-func (s *Service) UpdateExpectedChanges(ctx context.Context, database string, edit func(*backup.ExpectedChanges)) error {
-	return s.withStore(ctx, database, func(o storeCatalogue) error { return o.UpdateExpectedChanges(ctx, database, edit) })
+func (s *Service) UpdateExpectedChanges(
+	ctx context.Context, database string, edit func(*backup.ExpectedChanges),
+) error {
+	return s.withStore(ctx, database, func(o storeCatalogue) error {
+		return o.UpdateExpectedChanges(ctx, database, edit)
+	})
 }
 
 // WatchTable makes it a loss again if a table shrinks.
