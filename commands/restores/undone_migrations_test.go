@@ -7,9 +7,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/migrate/watched"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 	"github.com/dbbot/dbbot/ops/testkit"
@@ -123,5 +126,19 @@ func TestReplacementSaysIfAHistoryMayHaveVanishedUnseen(t *testing.T) {
 				t.Errorf("want a warning: %t, got:\n%s", test.isUnknown, text)
 			}
 		})
+	}
+}
+
+func TestPreviewSaysWhyAHistoryWasNotCompared(t *testing.T) {
+	denied := toolhistory.State{Tables: []toolhistory.Table{{Tool: "Knex", Name: "public.knex_migrations"}}}
+	for want, loss := range map[string]restore.DataLoss{
+		"histories. The server did not answer.": {MigrationsFault: "The server did not answer."},
+
+		"of Knex. Its role needs SELECT on knex_migrations": {Migrations: new(denied.CompareWith(toolhistory.State{}))},
+	} {
+		var preview restore.Preview
+		preview.Current.DataLoss = &loss
+		plan, _ := restores.DescribeUndoneMigrations(preview)
+		expectText(t, strings.Join(answer.FormatTexts(plan), " "), want)
 	}
 }
