@@ -4,7 +4,6 @@ import (
 	"context"
 	"math"
 	"slices"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -30,23 +29,19 @@ type Observer interface {
 	SkipSaving()
 }
 
-const (
-	// savingStatement is the Statement of the locks that only the saving needs.
-	savingStatement = math.MaxInt32
-	// shortSavingWait limits the wait for those locks if the file destroys no values.
-	shortSavingWait = 5 * time.Second
-)
+// savingStatement is the Statement of the locks that only the saving needs.
+const savingStatement = math.MaxInt32
 
-// includeSaving makes the wait of a file include the locks of its saving.
+// includeSaving makes the wait of a file include the locks of its saving. The saving waits for an old transaction only
+// if the file may destroy values.
 func (r *run) includeSaving(w *tableWait, p PreparedStep) {
 	if !p.Script.IsOnePlainTransaction() {
 		return
 	}
 
 	w.observer = p.Observer
-	w.savingLimit = r.maxTableWait
-	if !slices.ContainsFunc(p.Script.Statements, mayChangeExistingRows) {
-		w.savingLimit = min(r.report.Wait.Duration+shortSavingWait, r.maxTableWait)
+	if slices.ContainsFunc(p.Script.Statements, mayChangeExistingRows) {
+		w.savingLimit = r.maxTableWait
 	}
 }
 

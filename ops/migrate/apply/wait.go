@@ -174,9 +174,15 @@ func (r *run) showOrEndWait(ctx context.Context, w *tableWait, old []lockwait.Ho
 	r.stopGuard() // its snapshot would hold back VACUUM, and the holder's CREATE INDEX CONCURRENTLY
 
 	holder, isOfFile := ops.Find(old, func(h lockwait.Holder) bool { return h.Statement != savingStatement })
+	if !isOfFile && r.report.Wait.Duration >= w.savingLimit {
+		w.observer.SkipSaving()
+		w.needs.Transactions = nil
+		return nil
+	}
 	if !isOfFile {
 		holder = old[0]
 	}
+
 	if w.shown == nil || w.shown.Transaction != holder.Transaction {
 		w.shown = r.describeHolder(ctx, holder)
 		r.report.Wait.Blocker = w.shown
@@ -184,11 +190,6 @@ func (r *run) showOrEndWait(ctx context.Context, w *tableWait, old []lockwait.Ho
 		w.reportActivity("waiting for " + w.shown.FormatRelation())
 	}
 
-	if !isOfFile && r.report.Wait.Duration >= w.savingLimit {
-		w.observer.SkipSaving()
-		w.needs.Transactions = nil
-		return nil
-	}
 	if ended := r.findReasonToEnd(ctx, w); ended != nil {
 		ended.statement = holder.Statement
 		return ended

@@ -200,6 +200,22 @@ func TestWaitEndsWithoutChanges(t *testing.T) {
 	}
 }
 
+func TestPreparedTransactionCountsAsAHolder(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	url := createDatabase(t, clustertest.Start(t, map[string]string{"max_prepared_transactions": "1"}), "shop")
+	clustertest.Exec(t, url, lockedTablesSQL, "BEGIN; UPDATE a SET n = 1; PREPARE TRANSACTION 'payment'")
+
+	c := openConn(t, url, migrate.GolangMigrate, 1)
+	c.maxTableWait = 0
+	steps := planSteps(t, c, writeOneFile(t, migrate.GolangMigrate, "ALTER TABLE a ADD x int"), planAllUp)
+	_, err := c.AwaitTables(t.Context(), steps, func(string, int64, int64) {})
+
+	if err == nil || !strings.HasSuffix(err.Error(), "a is still held by a prepared transaction. Nothing was run.") {
+		t.Errorf("got %v, want an error that names the prepared transaction", err)
+	}
+}
+
 func TestEarlyWaitHoldsNoLockAndHasTheRequestCheckedAgain(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
