@@ -30,12 +30,16 @@ func TestBackupAnomaliesReportUnusualSizeDurationAndRowCounts(t *testing.T) {
 		"longer":                         {took(4 * time.Minute), nightlyBackups(9), "It took much longer than usual: 4.0 times the median of the 7 before it."},
 		"longer, by seconds":             {took(50 * time.Second), nightlyBackups(9, took(time.Second)), ""},
 		"fewer rows": {
-			rows(6999), nightlyBackups(9), "Far fewer rows than usual: orders (6999, and 10000 before).",
+			rows(6999),
+			nightlyBackups(9),
+			"Far fewer rows than usual: orders (6999, and 10000 before).",
 		},
 		"a few rows fewer": {rows(7000), nightlyBackups(9), ""},
 		"of a small table": {rows(1), nightlyBackups(9, rows(100)), ""},
 		"empty table": {
-			rows(0), nightlyBackups(9, rows(100)), "Far fewer rows than usual: orders (0, and 100 before).",
+			rows(0),
+			nightlyBackups(9, rows(100)),
+			"Far fewer rows than usual: orders (0, and 100 before).",
 		},
 		"no table":                       {none, nightlyBackups(9), "Missing tables: orders."},
 		"no table, and one before":       {none, nightlyBackups(2), "Missing tables: orders."},

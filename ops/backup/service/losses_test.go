@@ -1,6 +1,7 @@
 package service
 
 import (
+	"crypto/rand"
 	"errors"
 	"strings"
 	"testing"
@@ -179,4 +180,32 @@ func TestLossOfAnOlderVersionEndsWithARestoreOfItsTables(t *testing.T) {
 	_, err := f.UpdateLosses(t.Context(), "orders", func(record *loss.Record) { record.EndRestored(isOrders) })
 	testkit.FailOnError(t, err)
 	f.expectState(full, "35 days")
+}
+
+func TestRestoreAtTheProviderEndsALossOnlyIfItsRowsAreBack(t *testing.T) {
+	f := newLossFixture(t)
+	full := f.backUpAfter()
+	beforeLoss := time.Now()
+	f.backUpAfter("TRUNCATE orders")
+
+	testkit.FailOnError(t, f.RecordRestore(t.Context(), "orders", beforeLoss))
+	f.expectState(full, lostOrders)
+
+	clustertest.Exec(t, f.database.LiveURL.Reveal(), "INSERT INTO orders SELECT generate_series(1, 20)")
+	testkit.FailOnError(t, f.RecordRestore(t.Context(), "orders", time.Now()))
+	f.expectState(full, lostOrders)
+
+	testkit.FailOnError(t, f.RecordRestore(t.Context(), "orders", beforeLoss))
+	f.expectState(full, "35 days")
+}
+
+func TestRestoreIntoAnotherDatabaseEndsNoLoss(t *testing.T) {
+	f := newLossFixture(t)
+	full := f.backUpAfter()
+	f.backUpAfter("TRUNCATE orders")
+
+	other := Destination{Name: "copy_" + strings.ToLower(rand.Text())}
+	_, err := f.Restore(t.Context(), "orders", full, other, Origin{By: "terminal"}, ignoreProgress)
+	testkit.FailOnError(t, err)
+	f.expectState(full, lostOrders)
 }
