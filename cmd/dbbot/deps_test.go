@@ -167,6 +167,7 @@ var sharedAdapters = []string{
 	"ops/migrate",                // knows the history tables and locks of migration tools, and opens no connection
 	"ops/migrate/history",        // reads a migration history over the connection of its caller
 	"ops/archive",                // reads pg_dump's archives, and loads them over the connection of its caller
+	"ops/loss",                   // decides about lost data, and opens no connection
 }
 
 // foldersBelow has the folders of ops on which a folder builds. It may import all their packages.
