@@ -2,14 +2,10 @@ package migrations
 
 import (
 	"context"
-	"slices"
-
-	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/release"
-	"github.com/dbbot/dbbot/ops/sql/script"
 )
 
 // recordDataUndos stores which down steps change only rows, so that live code does not count as lacking their
@@ -35,21 +31,9 @@ func (t Tools) recordDataUndos(
 	}
 }
 
-// changesOnlyRows judges a generated down step by the objects that its migration has changed in the real run, and a
-// down file by the kinds of its statements.
+// changesOnlyRows judges a generated down step by the objects that its migration has changed in the real run. A down
+// file never counts, because dbbot does not know that it only brings back the earlier values.
 func (s storedReverses) changesOnlyRows(down apply.PreparedStep) bool {
-	if down.Step.File().IsGenerated {
-		_, file, isFound := s.find(down.Step.Migration.Name)
-		return isFound && len(file.Reverse.ChangedKeys) == 0
-	}
-	return down.Script.ParseError == "" && !slices.ContainsFunc(down.Script.Statements, mayChangeSchema)
-}
-
-func mayChangeSchema(s script.Statement) bool {
-	switch s.Node.GetNode().(type) {
-	case *pg.Node_InsertStmt, *pg.Node_UpdateStmt, *pg.Node_DeleteStmt, *pg.Node_MergeStmt, *pg.Node_TruncateStmt,
-		*pg.Node_TransactionStmt, *pg.Node_VariableSetStmt:
-		return false
-	}
-	return true
+	_, file, isFound := s.find(down.Step.Migration.Name)
+	return down.Step.File().IsGenerated && isFound && len(file.Reverse.ChangedKeys) == 0
 }

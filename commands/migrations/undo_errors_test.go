@@ -1,8 +1,6 @@
 package migrations_test
 
 import (
-	"context"
-	"errors"
 	"log/slog"
 	"os"
 	"strings"
@@ -16,7 +14,6 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/reverse"
 	"github.com/dbbot/dbbot/ops/review/lint"
-	"github.com/dbbot/dbbot/ops/task"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/tasktest"
 )
@@ -58,28 +55,6 @@ func TestResultThatRefersToLogHasItsCauseThere(t *testing.T) {
 	}
 	if !strings.Contains(log.String(), `database=orders request=#7 cause="the file has not finished"`) {
 		t.Errorf("log = %q, want the request and the cause", log)
-	}
-}
-
-type fullStore struct{ task.Store }
-
-func (fullStore) WriteTaskRecord(context.Context, task.Change) (bool, error) {
-	return false, errors.New("the disk is full")
-}
-
-func TestDownRunsAndLogsIfItsRecordCannotBeWritten(t *testing.T) {
-	s, log := newLoggingFixture(t, map[string]string{
-		"3_double.up.sql":   "UPDATE orders SET total = total * 2;",
-		"3_double.down.sql": "UPDATE orders SET total = total / 2;",
-	})
-	s.Report = apply.Report{FinishedSteps: []apply.FinishedStep{{}}}
-	plan := s.Plan(t, "migrate down orders").Plan
-	s.Tools.TaskRecords = fullStore{s.Tools.TaskRecords}
-
-	_, err := s.ParseChange(t, "migrate down orders").Run(t.Context(), newUndoableRequest(), plan, IgnoreProgress)
-
-	if err != nil || len(s.RanSteps) != 1 || !strings.Contains(log.String(), "the disk is full") {
-		t.Errorf("got %v, %d steps and the log %q, want one step and the cause", err, len(s.RanSteps), log)
 	}
 }
 

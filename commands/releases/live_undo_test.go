@@ -53,7 +53,7 @@ func TestLiveCodeLacksUndoneFileOnlyIfSchemaHasChanged(t *testing.T) {
 	}{
 		"update":            {sql: raisePrices},
 		"insert in a block": {sql: "DO $$ BEGIN INSERT INTO prices VALUES (2, 2); END $$;"},
-		"down file of rows": {sql: raisePrices, downSQL: "BEGIN; UPDATE prices SET cents = cents - 1; COMMIT;"},
+		"down file of rows": {sql: raisePrices, downSQL: "UPDATE prices SET cents = cents - 1;", wantsAlarm: true},
 		"column and update": {sql: addCity + raisePrices, wantsAlarm: true},
 		"privilege":         {sql: "GRANT SELECT ON prices TO PUBLIC;", wantsAlarm: true},
 		"down file that drops what the migration found": {

@@ -1,0 +1,36 @@
+package migrations
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"strings"
+	"testing"
+
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/reverse"
+	"github.com/dbbot/dbbot/ops/task"
+	"github.com/dbbot/dbbot/ops/testkit/tasktest"
+)
+
+type fullStore struct{ task.Store }
+
+func (fullStore) WriteTaskRecord(context.Context, task.Change) (bool, error) {
+	return false, errors.New("the disk is full")
+}
+
+func TestUndoOfRowsLogsIfItsRecordCannotBeWritten(t *testing.T) {
+	var log strings.Builder
+	tools := Tools{TaskRecords: fullStore{&tasktest.MemoryStore{}}, Log: slog.New(slog.NewTextHandler(&log, nil))}
+	stored := storedReverses{{Files: []reverse.StoredFile{{Name: "3_double", Reverse: &reverse.Reverse{}}}}}
+	migration := migrate.Migration{Name: "3_double", Down: &migrate.File{IsGenerated: true}}
+	steps := []apply.PreparedStep{{Step: migrate.Step{Migration: migration, Down: true}}}
+
+	tools.recordDataUndos(t.Context(), approval.Request{ID: 7}, stored, steps)
+
+	if !strings.Contains(log.String(), "the disk is full") {
+		t.Errorf("log = %q, want the cause", log.String())
+	}
+}
