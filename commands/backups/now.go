@@ -98,7 +98,8 @@ func (d DatabaseBackups) backupPlanView(preview dump.Preview) answer.View {
 	view.Short.AddProblem(ops.Warning, answer.PrintableLines(preview.WithoutRowsWarnings)...)
 	if deleted := d.deletedByNextBackup(method, ""); len(deleted) > 0 {
 		add("deleted_afterwards", "Deleted afterwards", ops.NoSeverity, answer.LiteralNames(deleted))
-		view.Short.AddParagraph(ops.NoSeverity, answer.Textf("Then it deletes %s.", d.describeDeletedBackups(deleted)))
+		const text = "Then it deletes %s, unless it detects a loss of data."
+		view.Short.AddParagraph(ops.NoSeverity, answer.Textf(text, d.describeDeletedBackups(deleted)))
 
 		warning := d.warnOfExpiringRows(deleted)
 		view.AddSections(lastRowsSection(warning))

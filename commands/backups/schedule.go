@@ -41,7 +41,8 @@ func (t Tools) describeSchedule(ctx context.Context, k DatabaseBackups, _ bool) 
 	how := backup.ChooseVerifyMethod(k.Rules.VerifyPolicy, k.Backups, k.CanDecrypt(k.Rules.Recipients), k.ReadAt)
 	if deleted := k.deletedByNextBackup(how, "schedule"); len(deleted) > 0 {
 		deletedSection.Summary = answer.LiteralNames(deleted)
-		note := answer.Textf("After the next backup, dbbot deletes %s.", k.describeDeletedBackups(deleted))
+		const text = "After the next backup, dbbot deletes %s, unless it detects a loss of data."
+		note := answer.Textf(text, k.describeDeletedBackups(deleted))
 		summary.short.Notes = append(summary.short.Notes, note)
 
 		deletedSection.Lines = k.warnOfExpiringRows(deleted)
