@@ -20,6 +20,8 @@ type undoneMigrations struct {
 	// Comparison is that of the replaced database with its replacement, so the added entries are undone.
 	toolhistory.Comparison
 	fault *ops.Error // why there is no comparison
+
+	isReadByRestoreRole bool // and not by the role that migrates
 }
 
 func compareReplacement(replaced, replacement historyReading) undoneMigrations {

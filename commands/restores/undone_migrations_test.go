@@ -129,12 +129,24 @@ func TestReplacementSaysIfAHistoryMayHaveVanishedUnseen(t *testing.T) {
 	}
 }
 
+func TestPlanNamesTheRoleThatMayNotReadAHistory(t *testing.T) {
+	denied := toolhistory.State{Tables: []toolhistory.Table{{Tool: "Knex", Name: "public.knex_migrations"}}}
+	_, tools := restoreTools(NightlyBackups())
+	tools.Histories = &FakeHistories{State: denied}
+
+	planned, err := ParseChange(t, tools, "restore latest over orders").Plan(t.Context())
+	testkit.FailOnError(t, err)
+	expectText(t, planned.View.Short.FormatText(), "dbbot's role in migrate_url needs SELECT on knex_migrations")
+}
+
 func TestPreviewSaysWhyAHistoryWasNotCompared(t *testing.T) {
 	denied := toolhistory.State{Tables: []toolhistory.Table{{Tool: "Knex", Name: "public.knex_migrations"}}}
 	for want, loss := range map[string]restore.DataLoss{
 		"histories. The server did not answer.": {MigrationsFault: "The server did not answer."},
 
-		"of Knex. Its role needs SELECT on knex_migrations": {Migrations: new(denied.CompareWith(toolhistory.State{}))},
+		"of Knex. The role with which dbbot restores needs SELECT on knex_migrations": {
+			Migrations: new(denied.CompareWith(toolhistory.State{})),
+		},
 	} {
 		var preview restore.Preview
 		preview.Current.DataLoss = &loss

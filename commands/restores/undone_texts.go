@@ -60,8 +60,12 @@ func (u undoneMigrations) describe(words tenseWords, maxNames int) (lines []answ
 
 	unread := command.DescribeUnreadHistories(u.Unread)
 	if denied := ops.Map(u.Denied, command.FormatQuotedName); len(denied) > 0 {
-		const text = "%v Its role needs SELECT on %v, without row-level security."
-		unread = answer.Textf(text, unread, answer.LiteralNames(denied))
+		role := "dbbot's role in migrate_url"
+		if u.isReadByRestoreRole {
+			role = "The role with which dbbot restores"
+		}
+		const text = "%v %s needs SELECT on %v, without row-level security."
+		unread = answer.Textf(text, unread, role, answer.LiteralNames(denied))
 	}
 	return answer.NonEmptyTexts(append(lines, unread)...)
 }
@@ -75,7 +79,7 @@ func DescribeUndoneMigrations(preview restore.Preview) (plan, result []answer.Te
 
 	undone := undoneMigrations{fault: &ops.Error{Message: loss.MigrationsFault}}
 	if loss.Migrations != nil {
-		undone = undoneMigrations{Comparison: *loss.Migrations}
+		undone = undoneMigrations{Comparison: *loss.Migrations, isReadByRestoreRole: true}
 	}
 	const maxNames = command.MaxNamedMigrationsInPlan
 	return undone.describe(planWords, maxNames), undone.describe(resultWords, maxNames)
