@@ -116,6 +116,13 @@ type wholeCopyOffer struct {
 	buttons []answer.Button
 }
 
+// listButtonsWithRedLast is for a copy in which dbbot has found nothing to bring back.
+func (w *wholeCopyOffer) listButtonsWithRedLast() []answer.Button {
+	isRed := func(button answer.Button) bool { return button.Style == answer.Danger }
+	others := slices.DeleteFunc(slices.Clone(w.buttons), isRed)
+	return append(others, ops.Filter(w.buttons, isRed)...)
+}
+
 // offerWholeCopy takes the point of a provider's copy, because the provider does not record it. It may be empty.
 func (t Tools) offerWholeCopy(ctx context.Context, found comparableCopy, typedPoint string) wholeCopyOffer {
 	var offer wholeCopyOffer

@@ -115,6 +115,47 @@ func TestDifferencesHaveTheOtherButtonsOfTheCard(t *testing.T) {
 	}
 }
 
+func TestCardAdvisesOlderDataOnlyIfThereIsSome(t *testing.T) {
+	for name, differences := range map[string]fakeDifferences{
+		"changed values":    withDifferingTables(newChangedTable("carts", 1)),
+		"uncompared values": {valuesErr: ops.ErrUnavailable},
+		"missing rows":      {losses: newLosses("lines")},
+	} {
+		for _, count := range []int{1, 2} {
+			stored := NightlyBackups()
+			stored.Backups = stored.Backups[:count]
+
+			_, card := createCopyFromStore(t, stored, differences)
+			text := strings.Join(strings.Fields(card.FormatText()), " ")
+			if want := count > 1; strings.Contains(text, "try older data") != want {
+				t.Errorf("%s, %d backups: want the advice: %t, got:\n%s", name, count, want, text)
+			}
+		}
+	}
+}
+
+func TestDifferencesEndWithTheReplacementIfNothingIsLost(t *testing.T) {
+	const redLast = "Delete copy, Replace data"
+	stored := NightlyBackups()
+	stored.Backups = stored.Backups[:1]
+
+	for name, tt := range map[string]struct {
+		losses tablerows.Losses
+		want   string
+	}{
+		"no difference":   {tablerows.Losses{}, redLast},
+		"only new rows":   {tablerows.Losses{Grown: []tablerows.ChangedTable{{Table: "public.log"}}}, redLast},
+		"not compared":    {tablerows.Losses{Uncompared: []tablerows.UncomparedTable{{Table: "public.log"}}}, redLast},
+		"a dropped table": {tablerows.Losses{DroppedTables: []string{"public.log"}}, "Replace data, Delete copy"},
+	} {
+		tools, _ := createCopyFromStore(t, stored, fakeDifferences{losses: tt.losses})
+		view := Ask(t, tools, command.UnrestrictedAsker, "restore copy="+comparedCopy).Short
+		if got := joinButtonNames(listSectionButtons(*view)); got != tt.want {
+			t.Errorf("%s: buttons = %s, want %s", name, got, tt.want)
+		}
+	}
+}
+
 func TestFailedComparisonStillOffersTheWholeCopy(t *testing.T) {
 	tools, card := createComparedCopy(t, fakeDifferences{allErr: &ops.Error{Message: "The disk is full."}})
 	expectText(t, card.FormatText(), "dbbot has not compared the rows of the copy. The disk is full.")

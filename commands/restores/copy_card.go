@@ -247,10 +247,13 @@ func (c copyComparison) describeNoLoss() answer.Text {
 	if len(names) > 0 {
 		text = answer.Textf("%v, but dbbot could not compare %v", text, answer.LiteralNames(names))
 	}
-	if !c.isUnchanged() {
-		return answer.Textf("%v. If you miss rows, try older data. For wrong values, look at the differences.", text)
+	if c.isUnchanged() {
+		return answer.Textf("%v. If rows are lost, that happened earlier.", text)
 	}
-	return answer.Textf("%v. If rows are lost, that happened earlier.", text)
+	if len(c.earlierButtons) > 0 {
+		text = answer.Textf("%v. If you miss rows, try older data", text)
+	}
+	return answer.Textf("%v. For wrong values, look at the differences.", text)
 }
 
 // temporaryCopyView names the copy. It does not show the address, because that would open the copy to everybody in

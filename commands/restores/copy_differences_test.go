@@ -12,6 +12,7 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/tablerows"
 	"github.com/dbbot/dbbot/ops/testkit"
 )
@@ -60,7 +61,14 @@ func withDifferingTables(tables ...tablerows.DifferingTable) fakeDifferences {
 // createComparedCopy returns the short form of the copy's card.
 func createComparedCopy(t *testing.T, differences fakeDifferences) (restores.Tools, answer.View) {
 	t.Helper()
-	_, tools := restoreTools(NightlyBackups())
+	return createCopyFromStore(t, NightlyBackups(), differences)
+}
+
+func createCopyFromStore(
+	t *testing.T, stored service.StoreContents, differences fakeDifferences,
+) (restores.Tools, answer.View) {
+	t.Helper()
+	_, tools := restoreTools(stored)
 	tools.Losses = differences
 
 	change := ParseChange(t, tools, "restore copy "+comparedBackup+" orders")

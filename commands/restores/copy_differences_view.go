@@ -55,7 +55,11 @@ func (d differencesView) build() (answer.View, error) {
 		const text = "Missing rows return with the rows that refer to them. New rows stay."
 		short.AddParagraph(ops.NoSeverity, answer.PlainText(text)).Buttons = d.ListButtons()
 	}
-	short.AddParagraph(ops.NoSeverity, d.wholeCopy.text).Buttons = d.wholeCopy.buttons
+	wholeCopy := short.AddParagraph(ops.NoSeverity, d.wholeCopy.text)
+	wholeCopy.Buttons = d.wholeCopy.buttons
+	if d.countDifferingTables() == 0 {
+		wholeCopy.Buttons = d.wholeCopy.listButtonsWithRedLast()
+	}
 	if d.table != "" {
 		short.Buttons = []answer.Button{{Name: "Show all tables", Call: d.DifferencesCall("")}}
 	}
