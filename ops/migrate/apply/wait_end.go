@@ -83,7 +83,7 @@ func (r *run) findReasonToEnd(ctx context.Context, w *tableWait) *endedWaitError
 	}
 	return &endedWaitError{
 		message: fmt.Sprintf("This gave way to %s after waiting %s, because %s", other, waited, held),
-		hint:    "Retry when " + other + " has ended.",
+		hint:    "Retry when the other change has ended.",
 		blocker: w.shown,
 	}
 }
