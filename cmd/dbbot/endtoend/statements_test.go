@@ -195,7 +195,16 @@ func TestCancelledStatementLeavesNoChangeOrSession(t *testing.T) {
 	const state = `SELECT concat((SELECT sum(total) FROM orders), ' ', (SELECT count(*) FROM pg_index WHERE indrelid = 'orders'::regclass), ' ',
 		(SELECT count(*) FROM pg_class WHERE relname LIKE 'kept\\_%' AND relkind = 'r'))`
 	before := worldtest.QueryText(t, c.shop, state)
-	for _, sql := range []string{"UPDATE orders SET total = 0", "CREATE INDEX CONCURRENTLY orders_total ON orders (total)", "VACUUM orders"} {
+	const isQueued = "SELECT EXISTS (SELECT FROM pg_locks WHERE NOT granted)::text"
+	const isLooking = `SELECT EXISTS (SELECT FROM pg_stat_activity
+		WHERE application_name LIKE 'dbbot migration %' AND query LIKE '%virtualtransaction%')::text`
+	const undone = "Stopped. No changes of the statement remain."
+	for _, test := range []struct{ sql, isWaitingSQL, want string }{
+		{"UPDATE orders SET total = 0", isQueued, undone},
+		{"CREATE INDEX CONCURRENTLY orders_total ON orders (total)", isQueued, undone},
+		{"VACUUM orders", isLooking, "Stopped. Nothing was run."},
+	} {
+		sql := test.sql
 		for _, hold := range []string{"BEGIN", "LOCK TABLE orders IN SHARE UPDATE EXCLUSIVE MODE", "UPDATE orders SET note = note WHERE id = 1", "UPDATE pg_class SET relname = relname WHERE relname = 'orders'"} {
 			if _, err := other.Exec(t.Context(), hold); err != nil {
 				t.Fatal(err)
@@ -208,10 +217,10 @@ func TestCancelledStatementLeavesNoChangeOrSession(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
 		go func() { _, err := run(ctx); ended <- err }()
-		for worldtest.QueryText(t, c.shop, "SELECT EXISTS (SELECT FROM pg_locks WHERE NOT granted)::text") == "false" {
+		for worldtest.QueryText(t, c.shop, test.isWaitingSQL) == "false" && len(ended) == 0 {
 		}
 		cancel()
-		if err := <-ended; !errors.Is(err, context.Canceled) || ops.ErrorMessage(err, "") != "Stopped. No changes of the statement remain." {
+		if err := <-ended; !errors.Is(err, context.Canceled) || ops.ErrorMessage(err, "") != test.want {
 			t.Errorf("%s: error = %v, want a cancellation without changes", sql, err)
 		}
 		if _, err := other.Exec(t.Context(), "ROLLBACK"); err != nil {
