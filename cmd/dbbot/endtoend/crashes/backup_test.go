@@ -59,7 +59,7 @@ func crashInBackup(t *testing.T, r backupCrash) {
 	cfg, err := os.ReadFile("testdata/crash_migrate.yml")
 	if err == nil {
 		const may = "change: {allow: [engineers]}"
-		text := strings.Replace(string(cfg), may, may+"\n    operate: {allow: [engineers]}\n    destroy: {allow: [engineers]}", 1)
+		text := strings.Replace(string(cfg), may, may+"\n    operate: {allow: [engineers]}", 1)
 		h.file = filepath.Join(t.TempDir(), "dbbot.yml")
 		err = os.WriteFile(h.file, fmt.Appendf(nil, "%s  - {name: shop, environment: staging, url: %q, backup_url: %q, restore_url: %q, backup: {store: 'file://%s'}}\n",
 			text, shop.URL, shop.BackupURL, shop.BackupURL, shop.Store), 0o600)
