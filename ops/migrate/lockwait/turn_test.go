@@ -174,7 +174,8 @@ func TestChangingHoldersFailNoMoreChangesThanWithoutLooking(t *testing.T) {
 	const runs = 40
 	const chance = 2 // runs by which the seeds alone can differ
 
-	for _, length := range []time.Duration{2500 * time.Millisecond, 3 * time.Second, 5 * time.Second, 10 * time.Second} {
+	lengths := []time.Duration{2500 * time.Millisecond, 3 * time.Second, 5 * time.Second, 10 * time.Second}
+	for _, length := range lengths {
 		for _, clients := range [][]client{
 			overlap(1, length, 0), overlap(2, length, 0), overlap(3, length, 0),
 			overlap(1, length/2, length), overlap(2, length/2, length), overlap(3, length/2, length),
