@@ -36,6 +36,15 @@ func FormatCount(n int, noun string) string {
 	return fmt.Sprintf("%d %ss", n, noun)
 }
 
+// GroupThousands formats a number exactly: "2,401,220".
+func GroupThousands(n int64) string {
+	digits := fmt.Sprint(n)
+	for i := len(digits) - 3; i > 0; i -= 3 {
+		digits = digits[:i] + "," + digits[i:]
+	}
+	return digits
+}
+
 // Plural returns singular if n is 1, else plural: "is", "are".
 func Plural(n int, singular, plural string) string {
 	if n == 1 {

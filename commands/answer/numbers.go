@@ -49,13 +49,7 @@ func FormatGroupedCount(n int64, one string) string {
 	return GroupThousands(n) + strings.TrimPrefix(ops.FormatCount(int(n), one), fmt.Sprint(n))
 }
 
-func GroupThousands(n int64) string {
-	digits := fmt.Sprint(n)
-	for i := len(digits) - 3; i > 0; i -= 3 {
-		digits = digits[:i] + "," + digits[i:]
-	}
-	return digits
-}
+func GroupThousands(n int64) string { return ops.GroupThousands(n) }
 
 // exactValues returns the text for programs, in CSV or JSON: it has exact numbers, and times in RFC 3339.
 func exactValues(t Text) string {

@@ -173,7 +173,7 @@ func VerificationSeverity(b backup.Backup) ops.Severity {
 func describeRetention(b backup.Backup, decision backup.RetentionDecision) string {
 	switch {
 	case b.IsKeptForLoss():
-		return b.DescribeLoss()
+		return "because " + b.DescribeLoss()
 	case b.IsKeptWithoutLimit() && b.KeepReason.Why != "":
 		return "by someone, because “" + ops.Printable(b.KeepReason.Why, answer.MaxNameRunes) + "”"
 	case b.IsKeptWithoutLimit():

@@ -1,6 +1,7 @@
 package losses
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -97,9 +98,10 @@ func (t Tools) describeLoss(
 	p.Fix = "Restore the rows. If the deletion was intended, an approver can close this alarm."
 
 	for _, b := range kept {
+		lost := answer.Capitalize(cmp.Or(b.UnnamedLoss, loss.Describe(b.Lost, problem.MaxNamedLostTables))) + "."
 		keeping := "dbbot keeps the backup from " + ops.Time(b.Started).Verbatim() + ", which has that data."
 		cause := t.describeCause(ctx, database, b, backup.FindSuccessor(stored, backup.ID(b.ID)).Started)
-		p.Summary = answer.JoinNonEmpty(" ", p.Summary, describeLostTables(b), keeping, cause)
+		p.Summary = answer.JoinNonEmpty(" ", p.Summary, lost, keeping, cause)
 		for _, table := range b.Lost {
 			if table.Name != "" {
 				p.LostTables = append(p.LostTables, string(table.Name))
@@ -125,32 +127,4 @@ func (t Tools) describeCause(ctx context.Context, database string, kept loss.Bac
 		return ""
 	}
 	return "Possible cause: " + change.DescribeWithTime() + "."
-}
-
-const maxCountedLostTables = 3
-
-func describeLostTables(kept loss.Backup) string {
-	if kept.UnnamedLoss != "" {
-		return answer.Capitalize(kept.UnnamedLoss) + "."
-	}
-
-	var facts, further []string
-	for i, table := range kept.Lost {
-		name := ops.PrintableName(table.Name.Short())
-		switch {
-		case i >= maxCountedLostTables:
-			further = append(further, name)
-		case table.IsDropped:
-			facts = append(facts, name+" is gone")
-		default:
-			before := answer.FormatGroupedCount(table.RowsBefore, "row")
-			facts = append(facts, name+" went from "+before+" to "+answer.GroupThousands(table.Rows))
-		}
-	}
-
-	text := "The table " + strings.Join(facts, ", ") + "."
-	if len(further) == 0 {
-		return text
-	}
-	return text + " Rows are also lost in " + joinTables(further, problem.MaxNamedLostTables-len(facts)) + "."
 }

@@ -2,7 +2,6 @@ package losses
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -28,8 +27,8 @@ func (t Tools) describeWipe(ctx context.Context, database string, wipe loss.Wipe
 	p.LossFoundAt = wipe.FoundAt
 
 	var facts []string
-	if len(wipe.Tables) > 0 {
-		facts = append(facts, describeLostRows(wipe.Tables))
+	if rows, names := sumTables(wipe.Tables); len(names) > 0 {
+		facts = append(facts, "About "+rows+" are gone from "+loss.JoinNames(names, problem.MaxNamedLostTables))
 	}
 	if wipe.HasLostHistory {
 		facts = append(facts, "The migration history has vanished")
@@ -83,28 +82,13 @@ func (t Tools) findWatchedMigration(ctx context.Context, database string, from, 
 	return record.FindLastChange(from, to)
 }
 
-// sumTables returns the rows of all tables, and their names as people know them.
-func sumTables(tables []loss.Table) (rows int64, names []string) {
+// sumTables returns a text like "4,500 rows" for all tables, and their names.
+func sumTables(tables []loss.Table) (rows string, names []loss.TableName) {
+	var sum int64
 	for _, table := range tables {
-		rows += table.Rows
-		names = append(names, table.Name().Short())
+		sum += table.Rows
 	}
-	return rows, names
-}
-
-func describeLostRows(tables []loss.Table) string {
-	rows, names := sumTables(tables)
-	named := joinTables(ops.Map(names, ops.PrintableName), problem.MaxNamedLostTables)
-	return fmt.Sprintf("About %s are gone from %s", answer.FormatGroupedCount(rows, "row"), named)
-}
-
-// joinTables names more tables than other messages do, because an answer to the alarm covers them.
-func joinTables(names []string, limit int) string {
-	text := strings.Join(names[:min(len(names), limit)], ", ")
-	if len(names) > limit {
-		text += ", and " + ops.FormatCount(len(names)-limit, "more table")
-	}
-	return text
+	return answer.FormatGroupedCount(sum, "row"), ops.Map(tables, loss.Table.Name)
 }
 
 // describeRoles is about the first role with a loss.

@@ -13,7 +13,7 @@ func BuildDroppedNotice(target ops.Target, dropped loss.DroppedTables) answer.Vi
 	count := ops.FormatCount(len(names), "table")
 	title := "A migration by " + dropped.Tool + " dropped " + count + " of " + answer.ShortName(target.Database)
 	view := answer.NewShort(ops.NoSeverity, title)
-	view.Lead = answer.Textf("%v had about %s.", answer.LiteralNames(names), answer.FormatGroupedCount(rows, "row"))
+	view.Lead = answer.Textf("%v had about %s.", answer.LiteralNames(ops.Map(names, loss.TableName.Short)), rows)
 
 	restore := "/db " + command.FormatCall(command.BackupBeforeInfo.DatabaseCall(target.Database))
 	view.Notes = []answer.Text{answer.Textf("If that was a mistake: %v", answer.LiteralSpan(restore))}

@@ -1,6 +1,7 @@
 package restores
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -46,9 +47,7 @@ func (t Tools) listWantedStates(ctx context.Context, target ops.Target, typedPoi
 	return ops.Map(wipes, func(wipe problem.Problem) wantedState {
 		state := newState(findLastGoodTime(stored, wipe))
 		state.lostTables = ops.Map(wipe.EmptiedTables, loss.ParseTableName)
-		if len(wipes) > 1 {
-			state.lostData = state.nameLostTables()
-		}
+		state.hasOtherLosses = len(wipes) > 1
 		return state
 	})
 }
@@ -56,18 +55,14 @@ func (t Tools) listWantedStates(ctx context.Context, target ops.Target, typedPoi
 // wantedState is a moment whose data people may want back.
 type wantedState struct {
 	wantedPoint
-	lostData   string           // names one of several open losses; otherwise empty
-	lostTables []loss.TableName // of the open loss, if there is one
+	lostTables     []loss.TableName // of the open loss, if there is one
+	hasOtherLosses bool             // the database has several open ones
 }
 
 const maxNamedLostTables = 3
 
 func (w wantedState) nameLostTables() string {
-	names := ops.Map(w.lostTables, loss.TableName.Short)
-	if len(names) == 0 {
-		return "the migration history"
-	}
-	return ops.JoinNames(ops.Map(names[:min(len(names), maxNamedLostTables)], ops.PrintableName), len(names))
+	return cmp.Or(loss.JoinNames(w.lostTables, maxNamedLostTables), "the migration history")
 }
 
 // listNamedTables returns the tables that the person has chosen for a copy, and those of alarms about a later loss.

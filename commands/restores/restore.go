@@ -146,10 +146,10 @@ func (t Tools) stateBeforeLossSection(ctx context.Context, wanted wantedState) a
 		return section
 	}
 	offerData(&section, wanted.Target, at, point)
-	if wanted.lostData == "" {
+	if !wanted.hasOtherLosses {
 		t.offerEarlierBackup(ctx, &section, stored, b)
 	} else { // the other losses have their own sections
-		section.Summary = answer.Textf("for the loss of %v, %v", answer.PlainText(wanted.lostData), section.Summary)
+		section.Summary = answer.Textf("for the loss of %s, %v", wanted.nameLostTables(), section.Summary)
 	}
 	section.Lines = append(section.Lines, describeOmissionOfButton(stored.Backups, section.Buttons[0])...)
 	section.Lines = append(section.Lines, t.describeRoomForCopy(ctx, wanted.Target, section.Buttons[0])...)

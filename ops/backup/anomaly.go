@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/loss"
 )
 
 // These limits define an unusual backup, compared with the median of the verified backups before it. The minimum
@@ -36,11 +35,8 @@ func DescribeAnomalies(b Backup, before []Backup) (sentences []string) {
 			lost = slices.DeleteFunc(lost, known.Explains)
 		}
 	}
-	if dropped := ops.Filter(lost, func(t loss.LostTable) bool { return t.IsDropped }); len(dropped) > 0 {
-		sentences = append(sentences, "Missing tables: "+describeLostTables(dropped)+".")
-	}
-	if shrunk := ops.Filter(lost, func(t loss.LostTable) bool { return !t.IsDropped }); len(shrunk) > 0 {
-		sentences = append(sentences, "Far fewer rows than usual: "+describeLostTables(shrunk)+".")
+	if len(lost) > 0 {
+		sentences = append(sentences, "Compared with earlier backups, "+describeLoss(lost)+".")
 	}
 	return sentences
 }

@@ -13,6 +13,7 @@ func TestBackupAnomaliesReportUnusualSizeDurationAndRowCounts(t *testing.T) {
 	took := func(d time.Duration) func(*Backup) { return func(b *Backup) { b.Finished = b.Started.Add(d) } }
 	rows := func(n int64) func(*Backup) { return func(b *Backup) { b.Contents.Tables[0].Rows = n } }
 	none := func(b *Backup) { b.Contents.Tables = nil }
+	const noOrders = "Compared with earlier backups, the table orders disappeared."
 	for name, tt := range map[string]struct {
 		edit   func(*Backup)
 		before []Backup
@@ -32,17 +33,17 @@ func TestBackupAnomaliesReportUnusualSizeDurationAndRowCounts(t *testing.T) {
 		"fewer rows": {
 			rows(6999),
 			nightlyBackups(9),
-			"Far fewer rows than usual: orders (6999, and 10000 before).",
+			"Compared with earlier backups, the table orders went from 10,000 rows to 6,999.",
 		},
 		"a few rows fewer": {rows(7000), nightlyBackups(9), ""},
 		"of a small table": {rows(1), nightlyBackups(9, rows(100)), ""},
 		"empty table": {
 			rows(0),
 			nightlyBackups(9, rows(100)),
-			"Far fewer rows than usual: orders (0, and 100 before).",
+			"Compared with earlier backups, the table orders went from 100 rows to 0.",
 		},
-		"no table":                       {none, nightlyBackups(9), "Missing tables: orders."},
-		"no table, and one before":       {none, nightlyBackups(2), "Missing tables: orders."},
+		"no table":                       {none, nightlyBackups(9), noOrders},
+		"no table, and one before":       {none, nightlyBackups(2), noOrders},
 		"the first":                      {size(1), nil, ""},
 		"only two before":                {size(1), nightlyBackups(3), ""},
 		"the others failed verification": {none, nightlyBackups(9, markFailed), ""},
@@ -75,7 +76,8 @@ func TestAnomaliesCompareOnlyWithSevenPreviousBackups(t *testing.T) {
 			all[i].Contents.Tables = append(all[i].Contents.Tables, temporary)
 		}
 	}
-	if got := DescribeAnomalies(all[0], all); len(got) != 1 || got[0] != "Missing tables: left." {
+	const want = "Compared with earlier backups, the table left disappeared."
+	if got := DescribeAnomalies(all[0], all); !slices.Equal(got, []string{want}) {
 		t.Errorf("anomalies = %q, want only that left is missing", got)
 	}
 }
@@ -110,20 +112,21 @@ func TestRotatingPartitionsAreNotReportedAsMissingTables(t *testing.T) {
 		}
 	}
 	all[0].Contents.Tables = all[0].Contents.Tables[:8]
-	const want = "Far fewer rows than usual: events (7000, and 14000 before)."
+	const want = "Compared with earlier backups, the table events went from 14,000 rows to 7,000."
 	if got := DescribeAnomalies(all[0], all[1:]); len(got) != 1 || got[0] != want {
 		t.Errorf("anomalies = %q, want missing partitions", got)
 	}
 }
 
-// If a database loses everything, one sentence must be enough.
+// If a database loses everything, a short text must be enough.
 func TestAnomalyNamesOnlyFiveOfManyMissingTables(t *testing.T) {
 	all := nightlyBackups(2)
 	for n := range 1000 {
 		table := Table{Schema: "public", Name: fmt.Sprintf("t%04d\n", n), Rows: 1}
 		all[1].Contents.Tables = append(all[1].Contents.Tables, table)
 	}
-	want := `Missing tables: t0000\u000a, t0001\u000a, t0002\u000a, t0003\u000a, t0004\u000a and 995 more.`
+	want := `Compared with earlier backups, the table t0000\u000a disappeared, t0001\u000a disappeared, ` +
+		`t0002\u000a disappeared. Rows were also lost in t0003\u000a, t0004\u000a, and 995 more tables.`
 	if got := DescribeAnomalies(all[0], all[1:]); len(got) != 1 || got[0] != want {
 		t.Errorf("anomalies = %q, want %q", got, want)
 	}

@@ -30,7 +30,7 @@ func LatestRestorable(backups []Backup) (latest Backup, note string) {
 }
 
 // FindBackupBeforeLoss returns the backup that dbbot would offer in place of a chosen one, because the chosen one is
-// from after a loss. lacked names the data, as part of a sentence, or is empty. backups are newest first.
+// from after a loss. lacked describes that, as part of a sentence, or is empty. backups are newest first.
 func FindBackupBeforeLoss(backups []Backup, chosen ID) (earlier Backup, lacked string) {
 	position := slices.IndexFunc(backups, func(b Backup) bool { return b.ID == chosen })
 	if position < 0 {

@@ -36,7 +36,7 @@ func TestLatestRestorableSkipsFailedBackupsWithNote(t *testing.T) {
 }
 
 func TestOfferedBackupIsTheLastOneBeforeALoss(t *testing.T) {
-	byDbbot := &KeepReason{By: ops.DbbotUser, Why: LossPrefix + "public.customers"}
+	byDbbot := &KeepReason{By: ops.DbbotUser, Why: "newer backups lack public.customers"}
 	byPerson := &KeepReason{By: "U0LEE", Why: "before the release"}
 	for name, tt := range map[string]struct {
 		emptyCount int // of the newest backups
@@ -88,7 +88,7 @@ func TestResetOfSmallDatabaseIsALossDespiteItsMigrationHistory(t *testing.T) {
 		for i, rows := range []int64{0, 12} {
 			all[i].Contents.Tables = []Table{{Schema: "public", Name: "customers", Rows: rows}, {Schema: "public", Name: history, Rows: 1}}
 		}
-		if _, lost := findLoss(all); lost != "customers (0, and 12 before)" {
+		if _, lost := findLoss(all); lost != "customers went from 12 rows to 0" {
 			t.Errorf("with %s, lost = %q, want the customers", history, lost)
 		}
 	}
@@ -98,7 +98,7 @@ func TestResetIsALossDespiteTheHistoryThatTheManifestNames(t *testing.T) {
 	const ofOlderVersion = `{"Tool": "golang-migrate", "Version": "4", "Dirty": false}`
 	const withTable = `{"Tool": "golang-migrate", "Version": "4", "Table": {"Schema": "public", "Name": "versions"}}`
 
-	for stored, want := range map[string]string{ofOlderVersion: "", withTable: "customers (0, and 12 before)"} {
+	for stored, want := range map[string]string{ofOlderVersion: "", withTable: "customers went from 12 rows to 0"} {
 		all := nightlyBackups(2)
 		for i, rows := range []int64{0, 12} {
 			all[i].Contents.Tables = []Table{
@@ -128,7 +128,7 @@ func TestEmptySchemaPublicIsALossEvenIfOtherSchemasKeepRows(t *testing.T) {
 		after []Table
 		want  string
 	}{
-		"reset":              {buildTables(0, 0, 3), "customers (0, and 12 before), invoices (0, and 5 before)"},
+		"reset":              {buildTables(0, 0, 3), "customers went from 12 rows to 0, invoices went from 5 rows to 0"},
 		"one small table":    {buildTables(12, 0, 3), ""},
 		"a queue is drained": {buildTables(12, 5, 0), ""},
 	} {

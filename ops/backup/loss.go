@@ -8,19 +8,13 @@ import (
 	"github.com/dbbot/dbbot/ops/loss"
 )
 
-// LossPrefix begins the description of a loss. The names of the tables follow.
-const LossPrefix = "newer backups lack "
-
 // EndedLossTTL is how long the backup from before a loss stays after the loss has ended. People may notice only at the
 // end of a month that the restore was incomplete, or that the deletion went too far.
 const EndedLossTTL = 35 * 24 * time.Hour
 
-func describeLostTables(tables []loss.LostTable) string {
-	return ops.JoinNames(slices.Sorted(slices.Values(ops.Map(tables, loss.LostTable.Describe))), len(tables))
-}
-
 func describeLoss(tables []loss.LostTable) string {
-	return ops.RedactedExcerpt(LossPrefix + describeLostTables(tables))
+	const maxNames = 5
+	return ops.RedactedExcerpt(loss.Describe(tables, maxNames))
 }
 
 // IsKeptForLoss reports whether the backup has data that newer ones lack, and that loss has not ended.

@@ -32,7 +32,7 @@ func checkLosses(all []Backup, deletions loss.Changes) string {
 }
 
 func TestApprovedDeletionsExplainOnlyTheirOwnRows(t *testing.T) {
-	const lostA = "a (400, and 1000 before)"
+	const lostA = "a went from 1,000 rows to 400"
 	for name, tt := range map[string]struct {
 		newest  string
 		deleted []int64
@@ -48,8 +48,8 @@ func TestApprovedDeletionsExplainOnlyTheirOwnRows(t *testing.T) {
 		"undone":              {"a=400 b=1000", []int64{600, -600}, lostA},
 		"database replaced":   {"a=400 b=1000", []int64{600, 0}, lostA},
 		"mostly unsaved rows": {"a=400 b=1000", []int64{5000}, lostA},
-		"another table":       {"a=400 b=400", []int64{600}, "b (400, and 1000 before)"},
-		"dropped":             {"b=1000", []int64{1000}, "a"},
+		"another table":       {"a=400 b=400", []int64{600}, "b went from 1,000 rows to 400"},
+		"dropped":             {"b=1000", []int64{1000}, "a disappeared"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			all := newBackupsWithTables(t, tt.newest, "a=1000 b=1000")
@@ -73,11 +73,11 @@ func TestNightAfterAnApprovedDeletion(t *testing.T) {
 		want   string
 	}{
 		"nothing happens":       {"a=390", nil, ""},
-		"a further loss":        {"a=100", nil, "a (100, and 400 before)"},
+		"a further loss":        {"a=100", nil, "a went from 400 rows to 100"},
 		"a further request":     {"a=100", []int64{300}, ""},
 		"undone":                {"a=1000", []int64{-600}, ""},
 		"partly undone":         {"a=500", []int64{-100}, ""},
-		"undone and then lost":  {"a=400", []int64{-600}, "a (400, and 1000 before)"},
+		"undone and then lost":  {"a=400", []int64{-600}, "a went from 1,000 rows to 400"},
 		"undone and done again": {"a=400", []int64{-600, 600}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {

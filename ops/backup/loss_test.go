@@ -11,6 +11,11 @@ import (
 	"github.com/dbbot/dbbot/ops/loss"
 )
 
+// describeLostTables returns a text like "orders went from 500 rows to 0", which is empty without tables.
+func describeLostTables(tables []loss.LostTable) string {
+	return strings.TrimPrefix(describeLoss(tables), "the table ")
+}
+
 // findLoss returns the newest backup for which the first one shows a loss, and names its tables.
 func findLoss(all []Backup) (last Backup, lost string) {
 	losses := all[0].FindLosses(all[1:])
@@ -61,31 +66,31 @@ func TestLossIsFoundInTheLastBackupWithItsRows(t *testing.T) {
 		"a table becomes partitioned": {nights: []string{threeMonths, "e=1500"}},
 		"most partitions are dropped": {
 			nights: []string{"e/e_3=500 e/e_4=0 e/e_5=0", threeMonths}, wantIndex: 1,
-			want: "e (500, and 1500 before)",
+			want: "e went from 1,500 rows to 500",
 		},
 		"a similar name is no partition": {
 			nights:    []string{"orders_2026=5", "orders_2025=900"},
 			wantIndex: 1,
-			want:      "orders_2025",
+			want:      "orders_2025 disappeared",
 		},
 		"a deletion over three nights": {
 			nights: []string{"orders=640", "orders=800", "orders=1000", "orders=1000"}, wantIndex: 2,
-			want: "orders (640, and 1000 before)",
+			want: "orders went from 1,000 rows to 640",
 		},
 		"a table shrinks regularly": {
 			nights: []string{"log=0 orders=900", "log=900 orders=900"}, shrinking: shrinking("log"),
 		},
 		"another table shrinks with it": {
 			nights: []string{"log=0 orders=100", "log=900 orders=900"}, shrinking: shrinking("log"), wantIndex: 1,
-			want: "orders (100, and 900 before)",
+			want: "orders went from 900 rows to 100",
 		},
 		"it is dropped": {
 			nights: []string{"orders=900", "log=900 orders=900"}, shrinking: shrinking("log"), wantIndex: 1,
-			want: "log",
+			want: "log disappeared",
 		},
 		"the database is wiped": {
 			nights: []string{"log=0", "log=900"}, shrinking: shrinking("log"), wantIndex: 1,
-			want: "log (0, and 900 before)",
+			want: "log went from 900 rows to 0",
 		},
 		"such tables are dropped regularly": {
 			nights: []string{"log_3=9 orders=900", "log_2=900 orders=900"}, shrinking: dropped,
@@ -146,11 +151,11 @@ func TestIntendedChangeBecomesUsualAndHidesNoLaterLoss(t *testing.T) {
 	}{
 		"at once":        {},
 		"the next night": {later: []string{"orders=510"}},
-		"a later loss":   {later: []string{"orders=100"}, want: "orders (100, and 500 before)"},
+		"a later loss":   {later: []string{"orders=100"}, want: "orders went from 500 rows to 100"},
 		"the accepted backup is damaged": {
 			later:            []string{"orders=100"},
 			isAcceptedFailed: true,
-			want:             "orders (100, and 1000 before)",
+			want:             "orders went from 1,000 rows to 100",
 		},
 	} {
 		all := newBackupsWithTables(t, append(tt.later, "orders=500", "orders=1000", "orders=1000", "orders=1000")...)
@@ -178,7 +183,7 @@ func TestBackupFromTheFutureDoesNotTurnOffTheComparison(t *testing.T) {
 }
 
 func TestLossThatFollowsARestoreIsFoundAgain(t *testing.T) {
-	for rows, want := range map[string]string{"orders=1000": "", "orders=500": "orders (500, and 1000 before)"} {
+	for rows, want := range map[string]string{"orders=1000": "", "orders=500": "orders went from 1,000 rows to 500"} {
 		all := newBackupsWithTables(t, rows, "orders=500", "orders=500", "orders=500", "orders=1000")
 		restored := loss.LostTable{Name: "public.orders", Rows: 500, RowsBefore: 1000, RestoredAt: all[1].Finished}
 		all[4].KeepReason = &KeepReason{By: "restore", Until: noon.Add(EndedLossTTL)}

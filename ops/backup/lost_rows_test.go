@@ -58,7 +58,7 @@ func TestListLostRowsIgnoresRoutineDeletionsAndUncertainNumbers(t *testing.T) {
 }
 
 func TestDroppedTableIsALossOnlyIfSomeBackupHasItsRows(t *testing.T) {
-	for lastRows, want := range map[int64]string{0: "", 1: "coupons"} {
+	for lastRows, want := range map[int64]string{0: "", 1: "coupons disappeared"} {
 		all := nightlyBackups(4)
 		for i, rows := range []int64{lastRows, 0, 0} {
 			all[i+1].Contents.Tables = []Table{{Schema: "public", Name: "coupons", Rows: rows}}

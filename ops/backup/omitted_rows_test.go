@@ -47,22 +47,22 @@ func TestOmittedRowsAreUnknownAndNotLost(t *testing.T) {
 		"a loss in the saved partition": {
 			nights:    []string{"e/e_1=-1 e/e_2=0", "e/e_1=9000 e/e_2=500"},
 			wantIndex: 1,
-			want:      "e (0, and 500 before)",
+			want:      "e went from 500 rows to 0",
 		},
 		"a loss in another table": {
 			nights:    []string{"orders=1 logs=-1", complete},
 			wantIndex: 1,
-			want:      "orders (1, and 500 before)",
+			want:      "orders went from 500 rows to 1",
 		},
 		"a loss soon after it was turned off": {
 			nights:    []string{"orders=500 logs=0", complete, without, without, without},
 			wantIndex: 1,
-			want:      "logs (0, and 9000 before)",
+			want:      "logs went from 9,000 rows to 0",
 		},
 		"dropped, and saved some nights ago": {
 			nights:    []string{"orders=500", without, complete},
 			wantIndex: 2,
-			want:      "logs",
+			want:      "logs disappeared",
 		},
 	} {
 		all := newBackupsWithoutRows(t, tt.nights...)

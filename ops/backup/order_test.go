@@ -95,12 +95,12 @@ func TestLastBackupBeforeDataLossIsFound(t *testing.T) {
 		lost           string
 	}{
 		"nothing lost":   {rows(9999), rows(9999), ""},
-		"emptied":        {rows(0), rows(9999), "orders (0, and 9999 before)"},
-		"dropped":        {func(b *Backup) { b.Contents.Tables = nil }, rows(9999), "orders"},
-		"mostly deleted": {rows(1000), rows(9999), "orders (1000, and 9999 before)"},
+		"emptied":        {rows(0), rows(9999), "orders went from 9,999 rows to 0"},
+		"dropped":        {func(b *Backup) { b.Contents.Tables = nil }, rows(9999), "orders disappeared"},
+		"mostly deleted": {rows(1000), rows(9999), "orders went from 9,999 rows to 1,000"},
 		"lost before":    {rows(0), rows(0), ""},
-		"all ten rows":   {rows(0), rows(10), "orders (0, and 10 before)"},
-		"documents":      {rows(9999), func(b *Backup) { b.Contents.LargeObjects = 500 }, "pg_catalog.pg_largeobject (0, and 500 before)"},
+		"all ten rows":   {rows(0), rows(10), "orders went from 10 rows to 0"},
+		"documents":      {rows(9999), func(b *Backup) { b.Contents.LargeObjects = 500 }, "pg_catalog.pg_largeobject went from 500 rows to 0"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			all := nightlyBackups(5)

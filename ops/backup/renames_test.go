@@ -37,13 +37,13 @@ func TestRenamedTableIsComparedUnderItsNewName(t *testing.T) {
 	}{
 		"renamed":         {[]string{"notes 7 600", "memos 7 601"}, ""},
 		"renamed twice":   {[]string{"notes 7 600", "notes 7 600", "memos 7 600", "texts 7 600"}, ""},
-		"and emptied":     {[]string{"notes 7 600", "memos 7 3"}, "memos (3, and 600 before)"},
-		"and one dropped": {[]string{"notes 7 600, tags 8 50", "memos 7 600"}, "tags"},
-		"replaced":        {[]string{"notes 7 600", "memos 9 600"}, "notes"},
-		"name reused":     {[]string{"notes 7 600", "old 7 600, notes 9 1"}, "notes (1, and 600 before)"},
+		"and emptied":     {[]string{"notes 7 600", "memos 7 3"}, "memos went from 600 rows to 3"},
+		"and one dropped": {[]string{"notes 7 600, tags 8 50", "memos 7 600"}, "tags disappeared"},
+		"replaced":        {[]string{"notes 7 600", "memos 9 600"}, "notes disappeared"},
+		"name reused":     {[]string{"notes 7 600", "old 7 600, notes 9 1"}, "notes went from 600 rows to 1"},
 		"renamed root":    {[]string{"p1 7 600 public.logs", "p1 7 600 public.events"}, ""},
 		"older manifests": {[]string{"notes 0 600", "notes 0 600", "notes 7 600", "memos 7 600"}, ""},
-		"no OIDs at all":  {[]string{"notes 0 600", "memos 0 600"}, "notes"},
+		"no OIDs at all":  {[]string{"notes 0 600", "memos 0 600"}, "notes disappeared"},
 	} {
 		if got := describeLossesOfNewest(newBackupsWithOIDs(tt.nights...)); got != tt.want {
 			t.Errorf("%s: losses = %q, want %q", name, got, tt.want)
@@ -55,7 +55,7 @@ func TestOIDsOfAnotherServerShowNoRename(t *testing.T) {
 	backups := newBackupsWithOIDs("notes 7 600", "memos 7 600")
 	backups[0].Server.SystemID = "other"
 
-	if got := describeLossesOfNewest(backups); got != "notes" {
-		t.Errorf("losses = %q, want notes", got)
+	if got := describeLossesOfNewest(backups); got != "notes disappeared" {
+		t.Errorf("losses = %q, want that notes disappeared", got)
 	}
 }

@@ -1,8 +1,10 @@
 package loss
 
 import (
-	"fmt"
+	"strings"
 	"time"
+
+	"github.com/dbbot/dbbot/ops"
 )
 
 // These limits define a table with far fewer rows. The minimum difference prevents warnings about small tables.
@@ -49,10 +51,28 @@ func (l LostTable) Explains(found LostTable) bool {
 	return l.hasSameName(found) && l.IsApproved() && !isWorse
 }
 
-// Describe returns a text like "orders (0, and 500 before)".
-func (l LostTable) Describe() string {
-	if l.IsDropped {
-		return l.Name.Short()
+const maxCountedTables = 3
+
+// Describe returns a text like "the table orders went from 500 rows to 0, coupons disappeared".
+func Describe(tables []LostTable, maxNames int) string {
+	var facts []string
+	var further []TableName
+	for i, table := range tables {
+		name := ops.PrintableName(table.Name.Short())
+		switch {
+		case i >= maxCountedTables:
+			further = append(further, table.Name)
+		case table.IsDropped:
+			facts = append(facts, name+" disappeared")
+		default:
+			before := ops.GroupThousands(table.RowsBefore) + ops.Plural(int(table.RowsBefore), " row", " rows")
+			facts = append(facts, name+" went from "+before+" to "+ops.GroupThousands(table.Rows))
+		}
 	}
-	return fmt.Sprintf("%s (%d, and %d before)", l.Name.Short(), l.Rows, l.RowsBefore)
+
+	text := "the table " + strings.Join(facts, ", ")
+	if len(further) == 0 {
+		return text
+	}
+	return text + ". Rows were also lost in " + JoinNames(further, maxNames-len(facts))
 }

@@ -240,7 +240,7 @@ var problemRows = map[problem.Kind]problemRow{
 		repair:  inOrder(func(w *world) { w.vars["DBBOT_AGE_IDENTITY"] = w.vars["PRIVATE_KEY"] }, restart),
 	},
 	problem.BackupUnusual: {
-		pattern:  "notes is gone",
+		pattern:  "notes disappeared",
 		settings: []string{withBackups},
 		cause: inOrder(asOwner("CREATE TABLE notes AS SELECT 1 AS id"), takeBackup,
 			asOwner("DROP TABLE notes"), takeBackup),

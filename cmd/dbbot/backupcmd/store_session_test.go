@@ -105,7 +105,7 @@ func TestRestoreOfLatestWarnsAfterLoss(t *testing.T) {
 	t.Parallel()
 	const before, after = "orders-20261101-030000-7f3a", "orders-20261102-030000-7f3a"
 	store := t.TempDir()
-	writeBackup(t, store, before, &backup.KeepReason{By: ops.DbbotUser, Why: backup.LossPrefix + "public.orders"})
+	writeBackup(t, store, before, &backup.KeepReason{By: ops.DbbotUser, Why: "newer backups lack public.orders"})
 	writeBackup(t, store, after, nil)
 
 	vars := map[string]string{"DBBOT_SERVER_URL": clustertest.NewDatabase(t)}

@@ -59,7 +59,7 @@ func (l lossFixture) expectState(id backup.ID, want string) {
 	case b.KeepReason == nil:
 		got = "not kept"
 	case b.IsKeptForLoss():
-		got = strings.TrimPrefix(b.DescribeLoss(), backup.LossPrefix)
+		got = strings.TrimPrefix(b.DescribeLoss(), "the table ")
 	case b.IsKeptWithoutLimit():
 		got = "kept"
 	case b.KeepReason.Until.Sub(b.KeepReason.At) != backup.EndedLossTTL:
@@ -81,7 +81,7 @@ func (l lossFixture) answer(newest backup.ID, table loss.TableName, answer loss.
 	testkit.FailOnError(l.t, err)
 }
 
-const lostOrders = "orders (0, and 20 before)"
+const lostOrders = "orders went from 20 rows to 0"
 
 func TestNewRowsDoNotEndALossButARestoreDoes(t *testing.T) {
 	f := newLossFixture(t)
@@ -155,7 +155,7 @@ func TestPartitionedTableShrinksRegularlyUntilThatIsTakenBack(t *testing.T) {
 	f.expectState(full, "deleted")
 
 	newest := f.backUpAfter(purge)
-	f.expectState(second, "events (300, and 900 before)")
+	f.expectState(second, "events went from 900 rows to 300")
 	f.answer(newest, "public.events", loss.Answer{IsRegular: true, MayRelease: true})
 	f.expectState(second, "35 days")
 
@@ -166,14 +166,14 @@ func TestPartitionedTableShrinksRegularlyUntilThatIsTakenBack(t *testing.T) {
 	testkit.FailOnError(t, f.WatchTable(t.Context(), "orders", "public.events"))
 	refilled = f.backUpAfter(fill)
 	f.backUpAfter(purge)
-	f.expectState(refilled, "events (900, and 1500 before)")
+	f.expectState(refilled, "events went from 1,500 rows to 900")
 }
 
 func TestLossOfAnOlderVersionEndsWithARestoreOfItsTables(t *testing.T) {
 	f := newLossFixture(t)
 	full := f.backUpAfter()
 	f.backUpAfter("TRUNCATE orders")
-	older := backup.KeepReason{At: time.Now(), By: ops.DbbotUser, Why: backup.LossPrefix + lostOrders}
+	older := backup.KeepReason{At: time.Now(), By: ops.DbbotUser, Why: "newer backups lack public.orders"}
 	testkit.FailOnError(t, f.Keep(t.Context(), "orders", full, older))
 
 	isOrders := func(_ loss.Backup, table loss.LostTable) bool { return table.Name == "public.orders" }
