@@ -38,6 +38,17 @@ func (v *View) AddToBothLevels(s Section) {
 	v.Short.AddParagraph(s.Severity, append([]Text{s.Summary}, s.Lines...)...).Buttons = s.Buttons
 }
 
+// AddResults is AddToBothLevels for sections that may be nil. Both levels are at least as severe as each of them.
+func (v *View) AddResults(sections ...*Section) {
+	for _, s := range sections {
+		if s != nil {
+			v.AddToBothLevels(*s)
+			v.Severity = max(v.Severity, s.Severity)
+			v.Short.Severity = max(v.Short.Severity, s.Severity)
+		}
+	}
+}
+
 // Select returns the first rows of a table of the details, with the columns that a short answer has room for.
 func (t Table) Select(maxRows int, columnIDs ...string) Table {
 	selected := Table{ID: t.ID, Title: t.Title, Rows: make([][]Text, min(len(t.Rows), maxRows))}

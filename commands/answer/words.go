@@ -55,6 +55,12 @@ func MentionSpan(person ops.PersonID) Span { return Span{Kind: Mention, Text: pe
 
 func InCurlyQuotes(s string) string { return "“" + strings.TrimSpace(s) + "”" }
 
+// JoinWithAnd joins "a, b and c".
+func JoinWithAnd(parts []Text) Text {
+	last := max(len(parts)-1, 0)
+	return JoinTexts(" and ", JoinTexts(", ", parts[:last]...), slices.Concat(parts[last:]...))
+}
+
 // JoinMentions mentions people, with commas between them and lastSeparator before the last.
 func JoinMentions(ids []string, lastSeparator string) Text {
 	mentions := ops.Map(ids, func(id string) Text { return Text{{Kind: Mention, Text: id}} })

@@ -25,8 +25,6 @@ type OlderBackups struct {
 
 // ListOlderBackups knows of none if the store cannot be read, or no longer has the backup.
 func ListOlderBackups(ctx context.Context, reader BackupReader, database string, than backup.ID) OlderBackups {
-	ctx, cancel := context.WithTimeout(ctx, lostRowsTimeout)
-	defer cancel()
 	stored, err := reader.TryReadBackupStore(ctx, database)
 	if err != nil {
 		return OlderBackups{}

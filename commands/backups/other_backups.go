@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -16,41 +17,20 @@ const lostRowsTimeout = 20 * time.Second
 // maxNamedLostTables is how many tables with lost rows a sentence names.
 const maxNamedLostTables = 3
 
-// LiveComparison compares backups with the numbers of rows that the live database had at one moment.
-type LiveComparison struct {
-	reader BackupReader
-	live   []backup.LiveTable
-	err    error
-}
-
-// CountLiveRows reads the live database. If that fails, each comparison returns the error.
-func CountLiveRows(ctx context.Context, reader BackupReader, database string) LiveComparison {
+// ListLostRows returns the tables of the live database that have fewer rows than in a backup.
+func ListLostRows(ctx context.Context, reader BackupReader, b backup.Backup) ([]backup.TableCount, error) {
 	ctx, cancel := context.WithTimeout(ctx, lostRowsTimeout)
 	defer cancel()
 
-	live, err := reader.ReadLiveTables(ctx, database)
-	return LiveComparison{reader: reader, live: live, err: err}
-}
-
-// ListLostRows returns the tables that have fewer rows than in a backup.
-func (l LiveComparison) ListLostRows(ctx context.Context, b backup.Backup) ([]backup.TableCount, error) {
-	if l.err != nil {
-		return nil, l.err
-	}
-	ctx, cancel := context.WithTimeout(ctx, lostRowsTimeout)
-	defer cancel()
-
-	withContents, err := l.reader.Get(ctx, b.Database, b.ID)
+	live, err := reader.ReadLiveTables(ctx, b.Database)
 	if err != nil {
 		return nil, err
 	}
-	return withContents.ListLostRows(l.live), nil
-}
-
-// listLostRowsOfPresentTables omits dropped tables, because a migration may have dropped or renamed them on purpose.
-func (l LiveComparison) listLostRowsOfPresentTables(ctx context.Context, b backup.Backup) ([]backup.TableCount, error) {
-	lost, err := l.ListLostRows(ctx, b)
-	return ops.Filter(lost, func(table backup.TableCount) bool { return table.IsLive }), err
+	withContents, err := reader.Get(ctx, b.Database, b.ID)
+	if err != nil {
+		return nil, err
+	}
+	return withContents.ListLostRows(live), nil
 }
 
 // DescribeLostRows returns "300 rows of orders and 2 rows of users".
@@ -63,12 +43,7 @@ func DescribeLostRows(lost []backup.TableCount) answer.Text {
 	if others := len(lost) - len(parts); others > 0 {
 		parts = append(parts, answer.PlainText("rows of "+ops.FormatCount(others, "other table")))
 	}
-
-	last := len(parts) - 1
-	if last == 0 {
-		return parts[0]
-	}
-	return answer.JoinTexts(" and ", answer.JoinTexts(", ", parts[:last]...), parts[last])
+	return answer.JoinWithAnd(parts)
 }
 
 // The names of the buttons for the second of two backups.
@@ -79,87 +54,70 @@ const (
 
 // OtherBackups are those that may have rows that a restored backup lacks.
 type OtherBackups struct {
-	reader   BackupReader
-	database string
+	Previous OlderBackups // may be set to also offer the backup before the restored one
 
-	newer     backup.Backup // the latest restorable one; zero if that is the restored one
-	older     backup.Backup // the last one before an earlier loss; may be zero
-	previous  OlderBackups
+	reader    BackupReader
+	newer     backup.Backup       // the latest restorable one; zero if that is the restored one
+	older     backup.Backup       // the last one before an earlier loss; may be zero
 	lostFirst []backup.TableCount // what the database lacked of the newer one before the restore
 }
 
 // FindOtherBackups must run before the restore. If the store cannot be read, dbbot knows of no other backup.
 func FindOtherBackups(ctx context.Context, reader BackupReader, database string, restored backup.ID) OtherBackups {
-	storeCtx, cancel := context.WithTimeout(ctx, lostRowsTimeout)
-	defer cancel()
-	stored, err := reader.TryReadBackupStore(storeCtx, database)
+	stored, err := reader.TryReadBackupStore(ctx, database)
 	if err != nil {
 		return OtherBackups{}
 	}
 
-	others := OtherBackups{reader: reader, database: database}
+	others := OtherBackups{reader: reader}
 	others.older, _ = backup.FindBackupBeforeLoss(stored.Backups, restored)
+	others.newer, _ = backup.FindNewerRestorable(stored.Backups, restored)
 
-	var hasNewer bool
-	if others.newer, hasNewer = backup.FindNewerRestorable(stored.Backups, restored); hasNewer {
-		// Afterwards, returned rows of the older backup could make up for the number of missing newer ones.
-		lost, err := CountLiveRows(ctx, reader, database).listLostRowsOfPresentTables(ctx, others.newer)
-		if err == nil {
-			others.lostFirst = lost
-		}
+	// Afterwards, returned rows of the older backup could make up for the number of missing newer ones.
+	if lost, err := others.listLostRows(ctx, others.newer); err == nil {
+		others.lostFirst = lost
 	}
 	return others
 }
 
-// WithPrevious also offers the backup before the restored one, in which people can look for further rows.
-func (o OtherBackups) WithPrevious(previous OlderBackups) OtherBackups {
-	o.previous = previous
-	return o
+// listLostRows omits dropped tables, because a migration may have dropped or renamed them on purpose. b may be zero.
+func (o OtherBackups) listLostRows(ctx context.Context, b backup.Backup) ([]backup.TableCount, error) {
+	if b.ID == "" {
+		return nil, nil
+	}
+
+	lost, err := ListLostRows(ctx, o.reader, b)
+	return ops.Filter(lost, func(table backup.TableCount) bool { return table.IsLive }), err
 }
 
 // AddToResult says which of the other backups has rows that are still missing after the restore.
 func (o OtherBackups) AddToResult(ctx context.Context, view *answer.View) {
-	var newer, older *answer.Section
-	var hasNewerRows bool
-	if o.newer.ID != "" || o.older.ID != "" {
-		now := CountLiveRows(ctx, o.reader, o.database)
-		if o.newer.ID != "" {
-			newer, hasNewerRows = o.describeNewerBackup(ctx, now)
-		}
-		if o.older.ID != "" {
-			older = o.describeOlderBackup(ctx, now)
-		}
-	}
-	if older == nil {
-		older = o.offerPreviousBackup()
-	}
-
-	// People who go back from backup to backup have seen the newer ones.
+	newer, hasNewerRows := o.describeNewerBackup(ctx)
+	older := cmp.Or(o.describeOlderBackup(ctx), o.offerPreviousBackup())
 	if hasNewerRows {
-		addBackupSection(view, newer)
-		newer = nil
+		view.AddResults(newer, older)
+	} else { // people who go back from backup to backup have seen the newer ones
+		view.AddResults(older, newer)
 	}
-	addBackupSection(view, older)
-	addBackupSection(view, newer)
 }
 
 // offerPreviousBackup returns nil if there is none.
 func (o OtherBackups) offerPreviousBackup() *answer.Section {
-	if len(o.previous.backups) == 0 {
+	if len(o.Previous.backups) == 0 {
 		return nil
 	}
 
 	const text = "If you miss rows that this copy lacks too, try the backup from %v."
 	return &answer.Section{
 		ID: "older_backup", Title: "Older backup",
-		Summary: answer.Textf(text, answer.MomentSpan(o.previous.backups[0].Started)),
-		Buttons: o.previous.Buttons(),
+		Summary: answer.Textf(text, answer.MomentSpan(o.Previous.backups[0].Started)),
+		Buttons: o.Previous.Buttons(),
 	}
 }
 
 // describeNewerBackup returns only a note, because users may have deleted the rows on purpose.
-func (o OtherBackups) describeNewerBackup(ctx context.Context, now LiveComparison) (_ *answer.Section, hasRows bool) {
-	lost, err := now.listLostRowsOfPresentTables(ctx, o.newer)
+func (o OtherBackups) describeNewerBackup(ctx context.Context) (_ *answer.Section, hasRows bool) {
+	lost, err := o.listLostRows(ctx, o.newer)
 	started := answer.MomentSpan(o.newer.Started)
 	section := &answer.Section{
 		ID: "newer_backup", Title: "Newer backup",
@@ -167,6 +125,8 @@ func (o OtherBackups) describeNewerBackup(ctx context.Context, now LiveCompariso
 	}
 
 	switch {
+	case o.newer.ID == "":
+		return nil, false
 	case len(lost) > 0:
 		const text = "Still missing: %v. The newer backup from %v has more rows."
 		section.Summary = answer.Textf(text, DescribeLostRows(lost), started)
@@ -183,8 +143,8 @@ func (o OtherBackups) describeNewerBackup(ctx context.Context, now LiveCompariso
 }
 
 // describeOlderBackup returns nil unless its tables have more rows.
-func (o OtherBackups) describeOlderBackup(ctx context.Context, now LiveComparison) *answer.Section {
-	lost, err := now.listLostRowsOfPresentTables(ctx, o.older)
+func (o OtherBackups) describeOlderBackup(ctx context.Context) *answer.Section {
+	lost, err := o.listLostRows(ctx, o.older)
 	if err != nil || len(lost) == 0 {
 		return nil
 	}
@@ -199,15 +159,4 @@ func (o OtherBackups) describeOlderBackup(ctx context.Context, now LiveCompariso
 
 func newCopyButton(name string, b backup.Backup) answer.Button {
 	return answer.Button{Name: name, Call: command.RewindLookInfo.Call(string(b.ID), b.Database)}
-}
-
-func addBackupSection(view *answer.View, section *answer.Section) {
-	if section == nil {
-		return
-	}
-	view.AddWithSeverity(section)
-
-	paragraph := answer.Paragraph(section.Severity, section.Summary)
-	paragraph.Buttons = section.Buttons
-	view.Short.AddWithSeverity(paragraph)
 }

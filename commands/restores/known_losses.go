@@ -13,9 +13,6 @@ import (
 	"github.com/dbbot/dbbot/ops/problem"
 )
 
-// storeTimeout limits the wait for the backup store, because an answer also works without its losses.
-const storeTimeout = 20 * time.Second
-
 // findLastGoodTime returns the last time that has the data of a loss. stored is newest first.
 func findLastGoodTime(stored []backup.Backup, wipe problem.Problem) time.Time {
 	if !wipe.LossFoundAt.IsZero() {
@@ -93,8 +90,6 @@ func (t Tools) tryListBackups(ctx context.Context, database string) []backup.Bac
 	if t.Databases[database].Backups == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
-	defer cancel()
 
 	stored, _ := t.BackupReader.TryReadBackupStore(ctx, database)
 	return stored.Backups

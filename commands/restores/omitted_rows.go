@@ -148,7 +148,7 @@ func (t Tools) omittedLossSection(
 	}
 
 	// The alarm watches only large tables, so the same mistake may have emptied small ones.
-	lost, err := backups.CountLiveRows(ctx, t.BackupReader, wanted.Target.Database).ListLostRows(ctx, lacking)
+	lost, err := backups.ListLostRows(ctx, t.BackupReader, lacking)
 	look := command.RewindLookInfo.Call(string(lacking.ID), wanted.Target.Database)
 	switch {
 	case err != nil:

@@ -190,9 +190,8 @@ func (t Tools) offerEarlierBackup(
 		return
 	}
 
-	live := backups.CountLiveRows(ctx, t.BackupReader, stored.Target.Database)
-	lostSinceLater, laterErr := live.ListLostRows(ctx, later)
-	lostSinceEarlier, earlierErr := live.ListLostRows(ctx, earlier)
+	lostSinceLater, laterErr := backups.ListLostRows(ctx, t.BackupReader, later)
+	lostSinceEarlier, earlierErr := backups.ListLostRows(ctx, t.BackupReader, earlier)
 
 	age := stored.ReadAt.Sub(backup.FindSuccessor(stored.Backups, earlier.ID).Started)
 	isRepaired := earlierErr == nil && len(lostSinceEarlier) == 0

@@ -81,8 +81,8 @@ func (t Tools) runStatementOrRestoreRows(
 		defer source.Close(context.WithoutCancel(ctx))
 		step.RunInstead = undoTable.RestoreFromCopy(source.CopyConnection, plan.selection(), maxRows, &result)
 		if len(plan.Columns) == 0 && source.backup.ID != "" {
-			otherBackups = backups.FindOtherBackups(ctx, t.BackupReader, plan.Alias, source.backup.ID).
-				WithPrevious(backups.ListOlderBackups(ctx, t.BackupReader, plan.Alias, source.backup.ID))
+			otherBackups = backups.FindOtherBackups(ctx, t.BackupReader, plan.Alias, source.backup.ID)
+			otherBackups.Previous = backups.ListOlderBackups(ctx, t.BackupReader, plan.Alias, source.backup.ID)
 		}
 	case plan.UndoTable.Request != 0:
 		step.RunInstead = undoTable.UndoChanges(plan.UndoTable, plan.IncludeChanged, maxRows, &result)
@@ -118,10 +118,10 @@ func (t Tools) runStatementOrRestoreRows(
 	view := plan.outcomeView(request, &result)
 	if plan.CopyName != "" && len(plan.Columns) == 0 {
 		progress("looking for missing rows", 0, 0)
-		addSections(&view, t.stillMissingSection(ctx, plan, source, result.Unreferenced))
+		view.AddResults(t.stillMissingSection(ctx, plan, source, result.Unreferenced))
 	}
 	otherBackups.AddToResult(ctx, &view)
-	addSections(&view, plan.stillChangedSection(result.StillChanged))
+	view.AddResults(plan.stillChangedSection(result.StillChanged))
 	migrations.AddWaits(&view, report)
 	migrations.AddServerWarnings(&view, report.Warnings)
 	migrations.AddDeadlocks(&view, report.Deadlocks)

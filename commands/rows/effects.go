@@ -20,18 +20,12 @@ func tableNameSpan(quoted string) answer.Span {
 	return answer.RelationName(strings.ReplaceAll(quoted, `"`, ""))
 }
 
-// joinWithAnd joins "a, b and c".
-func joinWithAnd(parts []answer.Text) answer.Text {
-	last := max(len(parts)-1, 0)
-	return answer.JoinTexts(" and ", answer.JoinTexts(", ", parts[:last]...), slices.Concat(parts[last:]...))
-}
-
 func joinTableNames(quoted []string) answer.Text {
-	return joinWithAnd(ops.Map(quoted, func(name string) answer.Text { return answer.Text{tableNameSpan(name)} }))
+	return answer.JoinWithAnd(ops.Map(quoted, func(name string) answer.Text { return answer.Text{tableNameSpan(name)} }))
 }
 
 func joinLiteralNames(names []string) answer.Text {
-	return joinWithAnd(ops.Map(names, func(name string) answer.Text { return answer.Text{answer.LiteralName(name)} }))
+	return answer.JoinWithAnd(ops.Map(names, func(name string) answer.Text { return answer.Text{answer.LiteralName(name)} }))
 }
 
 // formatTablesInTitle names one or two tables, and counts more.
@@ -48,7 +42,7 @@ func namesOfTables(tables []tablerows.ChangedTable) []string {
 
 // joinRowCounts returns "2 rows of users and 1 row of teams".
 func joinRowCounts(tables []tablerows.ChangedTable) answer.Text {
-	return joinWithAnd(ops.Map(tables, func(t tablerows.ChangedTable) answer.Text {
+	return answer.JoinWithAnd(ops.Map(tables, func(t tablerows.ChangedTable) answer.Text {
 		return answer.Textf("%s of %v", answer.FormatGroupedCount(t.Rows, "row"), tableNameSpan(t.Table))
 	}))
 }
@@ -130,23 +124,10 @@ func describeTriggerTables(effect tablerows.TriggerEffect) answer.Text {
 	return nil
 }
 
-// addSections adds sections whose lines are sentences to the details, and as paragraphs to the short form. It skips nil sections.
-func addSections(view *answer.View, sections ...*answer.Section) {
-	view.AddWithSeverity(sections...)
-	for _, s := range sections {
-		if s == nil {
-			continue
-		}
-		paragraph := answer.Paragraph(s.Severity, append([]answer.Text{s.Summary}, s.Lines...)...)
-		paragraph.Buttons = s.Buttons
-		view.Short.AddWithSeverity(paragraph)
-	}
-}
-
 // addWriteEffects says what else happens when dbbot restores rows.
 func addWriteEffects(view *answer.View, write tablerows.WritePreview) {
-	addSections(view, newSentenceSection("related_rows", "Related rows", ops.Warning, describeReferencingRows(write.ReferencingTables)))
-	addSections(view, triggerSection(write.RunningTriggers, write.TriggerEffect))
+	view.AddResults(newSentenceSection("related_rows", "Related rows", ops.Warning, describeReferencingRows(write.ReferencingTables)))
+	view.AddResults(triggerSection(write.RunningTriggers, write.TriggerEffect))
 
 	if len(write.RunningTriggers) > 0 {
 		const text = "dbbot's role does not own every table, so these triggers run: %v."

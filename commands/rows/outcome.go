@@ -53,15 +53,15 @@ func (r rowChangePlan) outcomeView(request approval.Request, result *tablerows.C
 	}
 
 	if result != nil {
-		addSections(&view, skippedRowsSection(result.Skipped))
+		view.AddResults(skippedRowsSection(result.Skipped))
 	}
-	addSections(&view, r.restoredDoublesSection(result), r.missedFilesSection(), r.omittedValuesSection())
+	view.AddResults(r.restoredDoublesSection(result), r.missedFilesSection(), r.omittedValuesSection())
 	if result == nil {
-		addSections(&view, unsavedTriggersSection(request))
+		view.AddResults(unsavedTriggersSection(request))
 	} else {
-		addSections(&view, lostRowSecuritySection(result.Unprotected), r.incompleteRowsSection(result.Incomplete))
-		addSections(&view, triggerChangesSection(*result))
-		addSections(&view, newRowsSection(result.Differences), r.reassignedRowsSection(result.Differences))
+		view.AddResults(lostRowSecuritySection(result.Unprotected), r.incompleteRowsSection(result.Incomplete))
+		view.AddResults(triggerChangesSection(*result))
+		view.AddResults(newRowsSection(result.Differences), r.reassignedRowsSection(result.Differences))
 	}
 
 	if canUndo {

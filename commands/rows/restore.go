@@ -136,33 +136,33 @@ func (r restoreCard) view() answer.View {
 		view.Short.Title = "Restore " + answer.JoinFewNames(r.plan.Columns) + " in " + rows + " of " + formatTablesInTitle(namesOfTables(r.Tables))
 	}
 
-	addSections(&view, skippedRowsSection(r.Skipped), r.plan.plannedDoublesSection())
+	view.AddResults(skippedRowsSection(r.Skipped), r.plan.plannedDoublesSection())
 	if overwritten := r.describeOverwrittenRows(); overwritten != nil {
 		view.Severity, view.Lead = ops.Warning, answer.JoinTexts(" ", view.Lead, overwritten)
 		view.Short.AddWithSeverity(answer.Paragraph(ops.Warning, overwritten, r.adviseCondition()))
 	}
 	view.AddSection(answer.Section{ID: "tables", Title: "Tables", Lines: r.describeDifferences()})
 
-	addSections(&view, r.missedFilesSection(), r.unconfirmedColumnsSection())
+	view.AddResults(r.missedFilesSection(), r.unconfirmedColumnsSection())
 
 	returning := r.describeReturningRows()
 	view.Lead = answer.JoinTexts(" ", append([]answer.Text{view.Lead}, returning...)...)
 	view.Short.AddParagraph(ops.NoSeverity, returning...)
 
-	addSections(&view, newRowsSection(r.Differences), r.plan.reassignedRowsSection(r.Differences))
-	addSections(&view, r.loneTableSection())
-	addSections(&view, lostRowSecuritySection(r.listUnprotectedTables()))
+	view.AddResults(newRowsSection(r.Differences), r.plan.reassignedRowsSection(r.Differences))
+	view.AddResults(r.loneTableSection())
+	view.AddResults(lostRowSecuritySection(r.listUnprotectedTables()))
 	gaps := slices.Concat(r.describeDroppedParts(), r.describeUnmatchedColumns(), r.describeRecoverySteps())
-	addSections(&view, newSentenceSection("only_in_copy", "Only in the copy", ops.Warning, gaps))
+	view.AddResults(newSentenceSection("only_in_copy", "Only in the copy", ops.Warning, gaps))
 	if uncompared := r.describeUncomparedTables(); len(uncompared) > 0 {
 		view.Short.AddWithSeverity(answer.Paragraph(ops.Warning, uncompared...))
 	}
 	if r.partialCopyOf != "" && r.plan.Table == "" {
 		view.Short.AddParagraph(ops.NoSeverity, answer.PlainText(partialCopyText))
 	}
-	addSections(&view, r.omittedRowsSection(), r.remainingDifferencesSection())
+	view.AddResults(r.omittedRowsSection(), r.remainingDifferencesSection())
 	unread := answer.NonEmptyTexts(restores.DescribeUnreadBackup(r.backupFault))
-	addSections(&view, newSentenceSection("not_compared", "Not compared", ops.NoSeverity, unread))
+	view.AddResults(newSentenceSection("not_compared", "Not compared", ops.NoSeverity, unread))
 	addWriteEffects(&view, r.WritePreview)
 
 	if r.plan.Assignments != "" {

@@ -78,7 +78,7 @@ func (s statementCard) addRowEffects(view *answer.View) {
 	}
 
 	view.Short.AddParagraph(ops.NoSeverity, describeReferencingRows(s.effect.ReferencingTables)...)
-	addSections(view, triggerSection(s.effect.Triggers, s.effect.TriggerEffect))
+	view.AddResults(triggerSection(s.effect.Triggers, s.effect.TriggerEffect))
 
 	if keys := s.formatSampleKeys(); keys != "" {
 		view.Short.Notes = append(view.Short.Notes, answer.PlainText(ops.Plural(int(s.effect.Rows), "Key: ", "Keys: ")+keys))

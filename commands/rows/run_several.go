@@ -76,7 +76,7 @@ func (s statementCard) addEffectsOfEach(view *answer.View) {
 
 		if reason := one.describeEveryRow(); reason != "" {
 			warning := answer.Text{answer.StrongSpan(fmt.Sprintf("Statement %d: %s", i+1, reason))}
-			addSections(view, &answer.Section{ID: "problem", Title: "Problem", Severity: ops.Critical, Summary: warning})
+			view.AddResults(&answer.Section{ID: "problem", Title: "Problem", Severity: ops.Critical, Summary: warning})
 		}
 	}
 
@@ -88,8 +88,8 @@ func (s statementCard) addEffectsOfEach(view *answer.View) {
 	section := answer.Section{ID: "statements", Title: "Statements", Lines: lines}
 	view.AddSection(section)
 	view.Short.AddSection(section)
-	addSections(view, newSentenceSection("related_rows", "Related rows", ops.NoSeverity, describeReferencingRows(s.effect.ReferencingTables)))
-	addSections(view, triggerSection(s.effect.Triggers, s.effect.TriggerEffect))
+	view.AddResults(newSentenceSection("related_rows", "Related rows", ops.NoSeverity, describeReferencingRows(s.effect.ReferencingTables)))
+	view.AddResults(triggerSection(s.effect.Triggers, s.effect.TriggerEffect))
 }
 
 func (s statementCard) cardOfStatement(i int) statementCard {
@@ -119,7 +119,7 @@ func summarizeStatements(statements []script.Statement, ownRows []tablerows.Chan
 		return "No row has changed"
 	}
 
-	changes := joinWithAnd(ops.Map(verbs, func(verb string) answer.Text {
+	changes := answer.JoinWithAnd(ops.Map(verbs, func(verb string) answer.Text {
 		return answer.PlainText(verb + " " + answer.FormatGroupedCount(rowsByVerb[verb], "row"))
 	}))
 	return answer.Capitalize(changes.String()) + " in " + formatTablesInTitle(tables) + formatRelatedRows(totalRows-tablerows.SumChangedRows(ownRows))

@@ -113,8 +113,8 @@ func (r rowChangePlan) undoView(request approval.Request, preview tablerows.Undo
 	}
 	view.Short = answer.NewShort(ops.OK, "Undo "+request.ID.String()+": "+change+formatTablesInTitle(tables))
 
-	addSections(&view, skippedRowsSection(preview.Skipped), changedColumnsSection(preview.ColumnChanges))
-	addSections(&view, r.changedSinceSection(preview.LaterChanges), unsavedTriggersSection(request))
+	view.AddResults(skippedRowsSection(preview.Skipped), changedColumnsSection(preview.ColumnChanges))
+	view.AddResults(r.changedSinceSection(preview.LaterChanges), unsavedTriggersSection(request))
 	addWriteEffects(&view, preview.WritePreview)
 
 	effect := answer.Textf("This reverts what %v has changed in %v.", answer.LiteralSpan(call), joinRowCounts(preview.Tables))

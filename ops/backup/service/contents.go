@@ -61,6 +61,9 @@ const storeReadTimeout = 20 * time.Second
 // TryReadBackupStore is ReadBackupStore for callers that cannot wait for a slow store. It returns when ctx ends. Concurrent
 // callers share one read, which goes on for the others.
 func (s *Service) TryReadBackupStore(ctx context.Context, database string) (StoreContents, error) {
+	ctx, cancel := context.WithTimeout(ctx, storeReadTimeout)
+	defer cancel()
+
 	results := s.storeReads.DoChan(database, func() (any, error) {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), storeReadTimeout)
 		defer cancel()
