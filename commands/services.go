@@ -52,14 +52,13 @@ type Services struct {
 	BackupEditor    backups.BackupEditor
 	RequiredBackups backups.RequiredBackupTaker
 	Restores        restores.Restorer
-	LossRecorder    rows.LossRecorder
 
 	// These are nil without a state database.
 	StateDatabase databases.Pinger
 	Requests      requests.RequestReader
 	Audit         requests.AuditReader
 	AuditRecorder queries.AuditRecorder
-	Alarms        problems.AlarmReader
+	Alarms        command.AlarmReader
 	Failures      problems.FailureReader
 	Trends        databases.TrendReader
 	Readings      migrations.StatementReadings

@@ -158,7 +158,7 @@ func newRowTools(s Services, t Tools) rows.Tools {
 		Requests:       s.Requests,
 		BackupReader:   s.BackupReader,
 		Queries:        s.QueryChecks,
-		Losses:         s.LossRecorder,
+		BackupEditor:   s.BackupEditor,
 		FindCopy:       t.Restores.FindTemporaryCopy,
 		RecoveryPoints: t.Migrations,
 		Migrations:     t.Migrations,

@@ -18,11 +18,12 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/dump"
 	"github.com/dbbot/dbbot/ops/backup/service"
-	"github.com/dbbot/dbbot/ops/loss"
 )
 
 // fakeBackupTaker takes backups into a fake store, returns the given results, and records its calls.
 type fakeBackupTaker struct {
+	backups.BackupEditor // for the methods that no test calls
+
 	needed            []backup.ID
 	store             *FakeBackupStore
 	preview           dump.Preview
@@ -94,11 +95,6 @@ func (f *fakeBackupTaker) Keep(_ context.Context, _ string, id backup.ID, as bac
 
 func (f *fakeBackupTaker) StopKeeping(_ context.Context, _ string, id backup.ID) error {
 	f.calls = append(f.calls, "release "+string(id))
-	return f.changeErr
-}
-
-func (f *fakeBackupTaker) WatchTable(_ context.Context, _ string, table loss.TableName) error {
-	f.calls = append(f.calls, "watch "+string(table))
 	return f.changeErr
 }
 

@@ -53,8 +53,9 @@ type BackupTaker interface {
 type BackupEditor interface {
 	Keep(ctx context.Context, database string, id backup.ID, reason backup.KeepReason) error
 	StopKeeping(ctx context.Context, database string, id backup.ID) error
-	// WatchTable takes back the answer that a table shrinks regularly.
-	WatchTable(ctx context.Context, database string, table loss.TableName) error
+	// UpdateLosses and UpdateExpectedChanges change what is recorded beside the backups.
+	UpdateLosses(ctx context.Context, database string, steps ...func(*loss.Record)) ([]backup.Backup, error)
+	UpdateExpectedChanges(ctx context.Context, database string, edit func(*backup.ExpectedChanges)) error
 	// Delete refuses to delete the newest verified backup of a database, kept backups, and backups that are in use.
 	Delete(ctx context.Context, database string, id backup.ID) error
 }

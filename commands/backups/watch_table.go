@@ -32,7 +32,8 @@ func newWatchTableChange(t Tools, table loss.TableName) storedBackupChange {
 			return answer.View{Title: "Watch a table again", Severity: ops.OK, Lead: effect}
 		},
 		apply: func(ctx context.Context, store BackupEditor, p StoredBackupPlan, _ approval.Request) error {
-			return store.WatchTable(ctx, p.Alias, table)
+			watch := func(expected *backup.ExpectedChanges) { expected.RemoveShrinking(table) }
+			return store.UpdateExpectedChanges(ctx, p.Alias, watch)
 		},
 		isDone: func(b *backup.Backup) bool { return b != nil && !b.Expected.IsShrinking(table) },
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/problem"
 )
@@ -12,18 +11,8 @@ import (
 // alarmsTimeout limits the wait for the state database, without which people must still find their data.
 const alarmsTimeout = 3 * time.Second
 
-// FindWipe returns the oldest open loss of a database's data. It finds none if the state database fails.
-func FindWipe(ctx context.Context, reader AlarmReader, target ops.Target) (_ problem.Problem, isWiped bool) {
-	wipes := ListWipes(ctx, reader, target)
-	if len(wipes) == 0 {
-		return problem.Problem{}, false
-	}
-
-	return wipes[len(wipes)-1], true
-}
-
 // ListWipes returns all open losses of a database's data, the newest first. It finds none if the state database fails.
-func ListWipes(ctx context.Context, reader AlarmReader, target ops.Target) []problem.Problem {
+func ListWipes(ctx context.Context, reader AlarmReader, database string) []problem.Problem {
 	if reader == nil {
 		return nil
 	}
@@ -36,7 +25,7 @@ func ListWipes(ctx context.Context, reader AlarmReader, target ops.Target) []pro
 		return nil
 	}
 
-	return alarms.ListWipes(target.Database)
+	return alarms.ListWipes(database)
 }
 
 type AlarmReader interface {

@@ -28,14 +28,14 @@ type Tools struct {
 	Reader      postgres.JSONQuerier
 	Explain     databases.ExplainFunc
 	Endpoints   EndpointReader
-	Alarms      problems.AlarmReader       // nil if changes are not configured
+	Alarms      command.AlarmReader        // nil if changes are not configured
 	StatusPages databases.StatusPageReader // of the providers; nil if no status page is configured
 	Trends      databases.TrendReader      // nil if nothing stores samples
 	Requests    requests.RequestReader     // nil if changes are not configured
 
 	FindLastFailure func(database string) load.Failure // nil if nothing reads statuses
 
-	BackupStores     BackupStoreReader
+	BackupStores     backups.BackupReader
 	Backups          BackupStateReader
 	Migrations       MigrationStateReader
 	Problems         ProblemLister

@@ -8,14 +8,8 @@ import (
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/loss"
 )
-
-// BackupStoreReader returns when ctx ends, even if the store hangs.
-type BackupStoreReader interface {
-	TryReadBackupStore(ctx context.Context, database string) (service.StoreContents, error)
-}
 
 const (
 	// shrinkingTablesTimeout keeps a slow store from delaying the list of alarms.
@@ -28,26 +22,16 @@ func (t Tools) addShrinkingTables(ctx context.Context, view *answer.View, asker 
 	ctx, cancel := context.WithTimeout(ctx, shrinkingTablesTimeout)
 	defer cancel()
 
-	sections := make([]*answer.Section, len(targets))
-	var readers []func()
-	for i, target := range targets {
-		if t.Databases[target.Database].Backups != nil {
-			readers = append(readers, func() { sections[i] = t.readShrinkingTables(ctx, asker, target) })
-		}
-	}
-	ops.RunParallel(readers...)
-
-	for _, section := range sections {
-		if section != nil {
-			view.AddSection(*section)
-			view.Short.AddParagraph(ops.NoSeverity, append([]answer.Text{section.Summary}, section.Lines...)...).
-				Buttons = section.Buttons
-		}
-	}
+	read := func(target ops.Target) *answer.Section { return t.readShrinkingTables(ctx, asker, target) }
+	view.AddResults(ops.MapParallel(targets, read)...)
 }
 
 // readShrinkingTables returns nil if there are none.
 func (t Tools) readShrinkingTables(ctx context.Context, asker command.Asker, target ops.Target) *answer.Section {
+	if t.Databases[target.Database].Backups == nil {
+		return nil
+	}
+
 	database := answer.ShortName(target.Database)
 	section := &answer.Section{ID: "shrinking_tables", Title: "Tables that may shrink"}
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/loss"
@@ -61,7 +62,7 @@ func TestWatchedMigrationIsBlamedOnlyForDroppedTables(t *testing.T) {
 
 // memoryStore has the backups of one database, the newest first.
 type memoryStore struct {
-	Store
+	backups.BackupEditor
 	backups []backup.Backup
 }
 

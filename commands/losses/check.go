@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
@@ -26,7 +27,7 @@ type Tools struct {
 	Server    *postgres.Reader
 	Requests  requests.RequestReader
 	Records   task.Store
-	Store     Store
+	Store     backups.BackupEditor
 }
 
 // Result is what a check has found. Each open loss of data is a problem of its own, and those that it omits are over.
@@ -101,10 +102,7 @@ func (t Tools) checkContents(
 	}
 
 	changes, changesErr := t.readChanges(ctx, database, next.Wipe.LastGoodAt)
-	backups, err := t.updateLosses(ctx, database, &next, func(record *loss.Record) { record.ApplyCheck(now, changes) })
-	if len(backups) > 0 {
-		newest = backups[0].ID
-	}
+	newest, err = t.updateLosses(ctx, database, &next, func(record *loss.Record) { record.ApplyCheck(now, changes) })
 	return next, newest, errors.Join(changesErr, err)
 }
 

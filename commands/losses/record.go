@@ -24,19 +24,13 @@ type Record struct {
 	Roles    []checks.KnownRole `json:"roles,omitempty"`
 }
 
-// Store has what is recorded beside the backups.
-type Store interface {
-	UpdateLosses(ctx context.Context, database string, steps ...func(*loss.Record)) ([]backup.Backup, error)
-	UpdateExpectedChanges(ctx context.Context, database string, edit func(*backup.ExpectedChanges)) error
-}
-
 // storeTimeout limits how long a store can delay an alarm or an answer.
 const storeTimeout = 20 * time.Second
 
 // updateLosses applies a step to both parts of the record. If there is no store to read, it still updates the contents.
 func (t Tools) updateLosses(
 	ctx context.Context, database string, contents *loss.Contents, step func(*loss.Record),
-) (backups []backup.Backup, err error) {
+) (newest backup.ID, err error) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 
@@ -45,13 +39,16 @@ func (t Tools) updateLosses(
 		step(record)
 		*contents = record.Live
 	}
+
+	var stored []backup.Backup
 	if t.Databases[database].Backups != nil {
-		backups, err = t.Store.UpdateLosses(ctx, database, apply)
+		stored, err = t.Store.UpdateLosses(ctx, database, apply)
 	}
-	if len(backups) == 0 {
+	if len(stored) == 0 {
 		apply(&loss.Record{})
+		return "", err
 	}
-	return backups, err
+	return stored[0].ID, err
 }
 
 // Accept stores an approver's answer that a problem was intended.

@@ -90,8 +90,8 @@ func (m migrationChange) planAndRehearseMigration(ctx context.Context, wanted wa
 	if commit := commitLink(a.Set.Commit); commit != nil {
 		view.Commit = commit[0]
 	}
-	if wipe, isWiped := command.FindWipe(ctx, m.tools.Alarms, wanted.target); isWiped {
-		addWipeWarning(&view, wipe)
+	if wipes := command.ListWipes(ctx, m.tools.Alarms, wanted.target.Database); len(wipes) > 0 {
+		addWipeWarning(&view, wipes[len(wipes)-1]) // the oldest
 	}
 
 	return command.PlannedChange[MigrationPlan]{

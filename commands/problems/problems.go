@@ -22,7 +22,7 @@ import (
 )
 
 type Tools struct {
-	Alarms    AlarmReader // nil without a state database, like Failures
+	Alarms    command.AlarmReader // nil without a state database, like Failures
 	Failures  FailureReader
 	Databases map[string]command.Database // by name
 	Migrator  migrations.Migrator
@@ -30,11 +30,6 @@ type Tools struct {
 	// These are needed only for databases with release gates.
 	TaskRecords task.Store
 	Requests    requests.RequestReader
-}
-
-// AlarmReader reads the current alarms. Its errors are *ops.Error if people can do something about the problem.
-type AlarmReader interface {
-	ReadAlarmState(ctx context.Context) (alarm.State, error)
 }
 
 // FailureReader returns the last run of each command on each database, if it did not succeed. The newest comes first.

@@ -35,7 +35,7 @@ func (t Tools) listWantedStates(ctx context.Context, target ops.Target, typedPoi
 	newState := func(at time.Time) wantedState {
 		return wantedState{wantedPoint: wantedPoint{target, at.UTC().Format(time.RFC3339Nano)}}
 	}
-	wipes := command.ListWipes(ctx, t.Alarms, target)
+	wipes := command.ListWipes(ctx, t.Alarms, target.Database)
 	if len(wipes) == 0 {
 		return []wantedState{newState(time.Now())}
 	}
@@ -77,7 +77,7 @@ func (t Tools) listNamedTables(ctx context.Context, p rewindPlan) (names []strin
 		}
 	}
 
-	for _, wipe := range command.ListWipes(ctx, t.Alarms, ops.Target{Database: p.Alias}) {
+	for _, wipe := range command.ListWipes(ctx, t.Alarms, p.Alias) {
 		if !p.Point.At.After(findLastGoodTime(stored, wipe)) {
 			names = append(names, wipe.EmptiedTables...)
 		}

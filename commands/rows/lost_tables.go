@@ -4,15 +4,9 @@ import (
 	"context"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/loss"
 	"github.com/dbbot/dbbot/ops/tablerows"
 )
-
-// LossRecorder ends the losses for which backups are kept.
-type LossRecorder interface {
-	UpdateLosses(ctx context.Context, database string, steps ...func(*loss.Record)) ([]backup.Backup, error)
-}
 
 // recordRestoredTables follows an undo, or a restore from a copy. If it fails, the loss stays open with its alarm.
 func (t Tools) recordRestoredTables(
@@ -37,7 +31,7 @@ func (t Tools) recordRestoredTables(
 		}
 		return string(source.backup.ID) == kept.ID && t.hasAllRowsOfCopy(ctx, plan.Alias, source, table)
 	}
-	_, _ = t.Losses.UpdateLosses(ctx, plan.Alias, func(record *loss.Record) { record.EndRestored(isBack) })
+	_, _ = t.BackupEditor.UpdateLosses(ctx, plan.Alias, func(record *loss.Record) { record.EndRestored(isBack) })
 }
 
 // hasAllRowsOfCopy compares the keys, because a restore may select or skip rows, and new rows hide that in a count.

@@ -33,7 +33,7 @@ type Tools struct {
 	Migrations     MigrationReader
 
 	BackupReader backups.BackupReader
-	Losses       LossRecorder
+	BackupEditor backups.BackupEditor
 	FindCopy     func(ctx context.Context, database, name string) (restores.TemporaryCopy, error)
 }
 

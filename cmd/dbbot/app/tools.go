@@ -59,7 +59,6 @@ func (a *App) newServices(cfg config.Config) commands.Services {
 		BackupEditor:    a.Backups,
 		RequiredBackups: a.Backups,
 		Restores:        a.Backups,
-		LossRecorder:    a.Backups,
 
 		ReleaseRecords:          a.State.DeferredStore(),
 		DescribeLocalMigrations: a.describeLocalMigrations,

@@ -82,7 +82,7 @@ func wireRecovery(tb testing.TB, url string) parse.CommandSet {
 		BackupReader: backups,
 		BackupTaker:  backups,
 		Restores:     backups,
-		LossRecorder: backups,
+		BackupEditor: backups,
 	}.CommandSet()
 }
 

@@ -78,11 +78,6 @@ func (s *Service) UpdateExpectedChanges(
 	})
 }
 
-// WatchTable makes it a loss again if a table shrinks.
-func (s *Service) WatchTable(ctx context.Context, database string, table loss.TableName) error {
-	return s.UpdateExpectedChanges(ctx, database, func(e *backup.ExpectedChanges) { e.RemoveShrinking(table) })
-}
-
 // StopKeeping applies the retention rules to a backup again. That also ends a loss for which it is kept.
 func (s *Service) StopKeeping(ctx context.Context, database string, id backup.ID) error {
 	_, err := s.UpdateLosses(ctx, database, func(record *loss.Record) { record.Release(string(id)) })

@@ -163,7 +163,8 @@ func TestPartitionedTableShrinksRegularlyUntilThatIsTakenBack(t *testing.T) {
 	f.backUpAfter(purge)
 	f.expectState(refilled, "deleted")
 
-	testkit.FailOnError(t, f.WatchTable(t.Context(), "orders", "public.events"))
+	watch := func(expected *backup.ExpectedChanges) { expected.RemoveShrinking("public.events") }
+	testkit.FailOnError(t, f.UpdateExpectedChanges(t.Context(), "orders", watch))
 	refilled = f.backUpAfter(fill)
 	f.backUpAfter(purge)
 	f.expectState(refilled, "events went from 1,500 rows to 900")
