@@ -151,7 +151,7 @@ func (t *tick) checkDrift(ctx context.Context, target ops.Target, check driftChe
 		check.IncompleteCount, check.HasCompared = 0, true
 		check.IsCreationAudited = false
 	}
-	return check, t.reportResults(ctx, result)
+	return check, t.reportResults(ctx, target.Database, result.Kind, result)
 }
 
 // auditRecordCreation records that dbbot is about to write to a database without a request.

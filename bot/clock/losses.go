@@ -40,11 +40,7 @@ func (t *tick) checkLosses(ctx context.Context, d Database) error {
 		return err
 	}
 
-	alarms, alarmsErr := t.state.ReadAlarmState(ctx)
-	if alarmsErr == nil {
-		results := addEndedLosses(found.Problems, alarms.ListProblems(d.Name), problem.DataWiped)
-		alarmsErr = t.reportChanges(ctx, alarms, results)
-	}
+	alarmsErr := t.reportResults(ctx, d.Name, problem.DataWiped, found.Problems...)
 	return errors.Join(err, alarmsErr, t.announceDropped(ctx, status.Target, found))
 }
 
@@ -85,17 +81,17 @@ func addEndedLosses(results, open []problem.Problem, kind problem.Kind) []proble
 	return results
 }
 
-func (t *tick) reportResults(ctx context.Context, results ...problem.Problem) error {
+// reportResults takes all open problems of one kind, and any others. It does not lock the alarms for a healthy
+// database, because all databases report at the same time.
+func (t *tick) reportResults(
+	ctx context.Context, database string, kind problem.Kind, results ...problem.Problem,
+) error {
 	alarms, err := t.state.ReadAlarmState(ctx)
 	if err != nil {
 		return err
 	}
 
-	return t.reportChanges(ctx, alarms, results)
-}
-
-// reportChanges does not lock the alarms for a healthy database, because all databases report at the same time.
-func (t *tick) reportChanges(ctx context.Context, alarms alarm.State, results []problem.Problem) error {
+	results = addEndedLosses(results, alarms.ListProblems(database), kind)
 	results = ops.Filter(results, func(result problem.Problem) bool {
 		_, wasOpen := alarms.FindProblem(result.Database, result.Kind)
 		return wasOpen || result.IsOpen()

@@ -2,7 +2,6 @@ package losses
 
 import (
 	"context"
-	"slices"
 	"strings"
 	"time"
 
@@ -122,13 +121,11 @@ func describeRoles(database string, roles []checks.KnownRole) problem.Problem {
 	return p
 }
 
-// formatPrivilegesByTable returns texts like "SELECT, UPDATE ON public.orders". lost is sorted by table.
+// formatPrivilegesByTable returns texts like "SELECT, UPDATE ON public.orders".
 func formatPrivilegesByTable(lost []postgres.TablePrivilege) []string {
-	tables := slices.Compact(ops.Map(lost, func(p postgres.TablePrivilege) string { return p.Table }))
-
-	return ops.Map(tables, func(table string) string {
-		onTable := ops.Filter(lost, func(p postgres.TablePrivilege) bool { return p.Table == table })
+	byTable := ops.GroupBy(lost, func(p postgres.TablePrivilege) string { return p.Table })
+	return ops.Map(byTable, func(onTable []postgres.TablePrivilege) string {
 		names := ops.Map(onTable, func(p postgres.TablePrivilege) string { return p.Privilege })
-		return strings.Join(names, ", ") + " ON " + ops.Printable(table, maxTableRunes)
+		return strings.Join(names, ", ") + " ON " + ops.Printable(onTable[0].Table, maxTableRunes)
 	})
 }

@@ -27,23 +27,21 @@ func (t Tools) estimateRows(ctx context.Context, database string, watched []loss
 	var estimates postgres.Reading[[]loss.Estimate]
 	minRows := strconv.Itoa(loss.MinLargeRows)
 	query := postgres.QueryInto("row_estimates", &estimates).WithListArgs(keys).WithArgs(minRows).AsRoutine()
-	header := t.Server.RunQueries(ctx, database, query)
-	if fault := cmp.Or(header.Down, estimates.Fault); fault != nil {
-		return nil, fault
-	}
+	return takeAnswer(t.Server.RunQueries(ctx, database, query), &estimates)
+}
 
-	return estimates.Value, nil
+// takeAnswer returns the value that a query has stored, or the reason why there is none.
+func takeAnswer[T any](header postgres.ReportHeader, reading *postgres.Reading[T]) (none T, _ error) {
+	if fault := cmp.Or(header.Down, reading.Fault); fault != nil {
+		return none, fault
+	}
+	return reading.Value, nil
 }
 
 // countRows reads each table up to its limit, as the owner if possible. It omits tables that it may not read.
 func (t Tools) countRows(ctx context.Context, database string, limits loss.RowsByOID) (loss.RowsByOID, error) {
-	_, conns, fault := t.Server.FindDatabase(database)
-	if fault != nil {
-		return nil, fault
-	}
-
 	role := ask.AsReader
-	if conns.Owner != nil {
+	if _, conns, fault := t.Server.FindDatabase(database); fault == nil && conns.Owner != nil {
 		role = ask.AsOwner
 	}
 
@@ -54,12 +52,7 @@ func (t Tools) countRows(ctx context.Context, database string, limits loss.RowsB
 
 	var counts postgres.Reading[loss.RowsByOID]
 	query := postgres.QueryInto("row_counts", &counts).WithRawArgs(encoded).WithTimeout(countTimeout)
-	header := t.Server.RunQueriesAs(ctx, database, role, query)
-	if fault := cmp.Or(header.Down, counts.Fault); fault != nil {
-		return nil, fault
-	}
-
-	return counts.Value, nil
+	return takeAnswer(t.Server.RunQueriesAs(ctx, database, role, query), &counts)
 }
 
 // findCompleteState returns nil unless the value of a history query has all histories of the watched tools.
@@ -75,12 +68,12 @@ func findCompleteState(value any) *toolhistory.State {
 func (t Tools) readWatchedHistories(ctx context.Context, database string) (*toolhistory.State, error) {
 	source := history.AllTools{ReadsEarlierSums: true}
 	var answer postgres.Reading[json.RawMessage]
-	header := t.Server.RunQueries(ctx, database, postgres.HistoryQueryInto(source, &answer))
-	if fault := cmp.Or(header.Down, answer.Fault); fault != nil {
-		return nil, fault
+	encoded, err := takeAnswer(t.Server.RunQueries(ctx, database, postgres.HistoryQueryInto(source, &answer)), &answer)
+	if err != nil {
+		return nil, err
 	}
 
-	value, err := source.DecodeForStatus(answer.Value, nil)
+	value, err := source.DecodeForStatus(encoded, nil)
 	if err != nil {
 		return nil, err
 	}
