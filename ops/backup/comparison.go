@@ -67,10 +67,10 @@ func (b Backup) precedesOwnMigration(next Backup) bool {
 func (b Backup) findTablesMissingIn(newer Backup) map[string]bool {
 	missing := map[string]bool{}
 	for _, t := range b.Contents.Tables {
-		missing[t.qualifiedName()] = true
+		missing[t.QualifiedName()] = true
 	}
 	for _, t := range newer.Contents.Tables {
-		delete(missing, t.qualifiedName())
+		delete(missing, t.QualifiedName())
 	}
 	return missing
 }

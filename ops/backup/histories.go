@@ -22,7 +22,7 @@ func (m Manifest) IsRecord(t Table) bool {
 }
 
 func (t Table) isHistory(history toolhistory.Table) bool {
-	return strings.ReplaceAll(history.Name, `"`, "") == strings.ReplaceAll(t.qualifiedName(), `"`, "")
+	return strings.ReplaceAll(history.Name, `"`, "") == strings.ReplaceAll(t.QualifiedName(), `"`, "")
 }
 
 // CompareHistories returns what has happened to the migration histories between the backup and a later state.

@@ -33,8 +33,8 @@ func CompareCounts(saved []Table, live []LiveTable) []TableCount {
 	counts := map[string]TableCount{}
 	roots := map[string]string{} // older manifests lack them
 	for _, t := range live {
-		name := cmp.Or(t.PartitionRoot, t.qualifiedName())
-		roots[t.qualifiedName()] = name
+		name := cmp.Or(t.PartitionRoot, t.QualifiedName())
+		roots[t.QualifiedName()] = name
 
 		count := counts[name]
 		count.IsLive = true
@@ -47,7 +47,7 @@ func CompareCounts(saved []Table, live []LiveTable) []TableCount {
 	}
 
 	for _, t := range saved {
-		name := cmp.Or(t.PartitionRoot, roots[t.qualifiedName()], t.qualifiedName())
+		name := cmp.Or(t.PartitionRoot, roots[t.QualifiedName()], t.QualifiedName())
 		count := counts[name]
 		count.Saved = append(count.Saved, t)
 		count.SavedRows += t.Rows
@@ -80,15 +80,15 @@ func (b Backup) ListLostRows(live []LiveTable) []TableCount {
 	saved := ops.Filter(b.SavedTables(), func(t Table) bool {
 		return !b.mayHaveRowsAfterReset(t) && ownership.IsApplicationObject(t.Schema, "", "")
 	})
-	live = ops.Filter(live, func(t LiveTable) bool { return !b.WithoutRows.Includes(t.qualifiedName()) })
+	live = ops.Filter(live, func(t LiveTable) bool { return !b.WithoutRows.Includes(t.QualifiedName()) })
 	liveByOID := map[uint32]Table{}
 	isLive := map[string]bool{}
 	for _, t := range live {
 		liveByOID[t.OID] = t.Table
-		isLive[t.qualifiedName()] = true
+		isLive[t.QualifiedName()] = true
 	}
 	for i, t := range saved {
-		if renamed, exists := liveByOID[t.SourceOID]; exists && t.SourceOID != 0 && !isLive[t.qualifiedName()] {
+		if renamed, exists := liveByOID[t.SourceOID]; exists && t.SourceOID != 0 && !isLive[t.QualifiedName()] {
 			saved[i].Schema = renamed.Schema
 			saved[i].Name = renamed.Name
 			saved[i].PartitionRoot = renamed.PartitionRoot

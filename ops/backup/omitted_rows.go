@@ -104,7 +104,7 @@ func (m Manifest) LacksRowsOf(name string) bool { return len(m.WithoutRows.Selec
 
 // SavedTables returns the tables whose rows are in the backup.
 func (m Manifest) SavedTables() []Table {
-	return ops.Filter(m.Contents.Tables, func(t Table) bool { return !m.WithoutRows.Includes(t.qualifiedName()) })
+	return ops.Filter(m.Contents.Tables, func(t Table) bool { return !m.WithoutRows.Includes(t.QualifiedName()) })
 }
 
 // RestoredBytes estimates the size of the database after a restore.

@@ -16,7 +16,7 @@ func newBackupsWithoutRows(t *testing.T, nights ...string) []Backup {
 		for j, table := range b.Contents.Tables {
 			if table.Rows < 0 {
 				b.Contents.Tables[j].Rows = 0
-				all[i].WithoutRows = append(all[i].WithoutRows, OmittedTable{Name: table.qualifiedName()})
+				all[i].WithoutRows = append(all[i].WithoutRows, OmittedTable{Name: table.QualifiedName()})
 			}
 		}
 	}

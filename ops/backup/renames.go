@@ -22,30 +22,23 @@ func (b Backup) findRenames(newer Backup) renames {
 	}
 
 	namesByOID := map[uint32]loss.TableName{}
+	stillExists := map[loss.TableName]bool{}
 	for _, t := range newer.Contents.Tables {
 		namesByOID[t.SourceOID] = t.CountedName()
+		stillExists[t.CountedName()] = true
 	}
-	oldNames, newNames := b.collectCountedNames(), newer.collectCountedNames()
 
 	found := renames{}
 	for _, t := range b.Contents.Tables {
 		name, exists := namesByOID[t.SourceOID]
-		if t.SourceOID != 0 && exists && !newNames[t.CountedName()] && !oldNames[name] {
+		if t.SourceOID != 0 && exists && !stillExists[t.CountedName()] {
 			found[t.CountedName()] = name
 		}
 	}
 	return found
 }
 
-func (b Backup) collectCountedNames() map[loss.TableName]bool {
-	names := map[loss.TableName]bool{}
-	for _, t := range b.Contents.Tables {
-		names[t.CountedName()] = true
-	}
-	return names
-}
-
-// applyTo returns the counts under the tables' new names.
+// applyTo returns the counts under the tables' new names. A table keeps its name if another one had the new name.
 func (r renames) applyTo(counts rowCounts) rowCounts {
 	renamed := make(rowCounts, len(counts))
 	for name, count := range counts {

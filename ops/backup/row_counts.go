@@ -33,9 +33,10 @@ func (r rowCounts) compare(name loss.TableName, earlier int64) (_ loss.LostTable
 	return lost, !exists || now.isMuchSmallerThan(earlier)
 }
 
-func (t Table) qualifiedName() string { return t.Schema + "." + t.Name }
+// QualifiedName has the schema and no quotes.
+func (t Table) QualifiedName() string { return t.Schema + "." + t.Name }
 
-func (t Table) tableName() loss.TableName { return loss.TableName(t.qualifiedName()) }
+func (t Table) tableName() loss.TableName { return loss.TableName(t.QualifiedName()) }
 
 // countRows sums the tables of b, without the omitted ones. Manifests of 0.10 and older name no roots, so their
 // partitions get those of the similar names in a newer backup. If that leaves out the rows of some partitions of a
@@ -60,14 +61,14 @@ func (b Backup) countRows(newer Backup, omitted map[string]bool) rowCounts {
 
 	counts := rowCounts{}
 	for _, t := range tables {
-		if omitted[t.qualifiedName()] {
+		if omitted[t.QualifiedName()] {
 			continue
 		}
 
-		name := loss.TableName(cmp.Or(t.PartitionOf, rootsByPattern[t.tableName().WithoutDigits()], t.qualifiedName()))
+		name := loss.TableName(cmp.Or(t.PartitionOf, rootsByPattern[t.tableName().WithoutDigits()], t.QualifiedName()))
 		count, hasOtherPartitions := counts[name]
-		count.isOmitted = b.WithoutRows.Includes(t.qualifiedName()) && (count.isOmitted || !hasOtherPartitions)
-		if !newer.WithoutRows.Includes(t.qualifiedName()) {
+		count.isOmitted = b.WithoutRows.Includes(t.QualifiedName()) && (count.isOmitted || !hasOtherPartitions)
+		if !newer.WithoutRows.Includes(t.QualifiedName()) {
 			count.rows += t.Rows
 		}
 		count.isUnknown = count.isUnknown || t.CountError != ""

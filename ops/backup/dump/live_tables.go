@@ -18,12 +18,7 @@ func ReadLiveTables(ctx context.Context, o Options) (tables []backup.LiveTable, 
 	}
 	defer connect.Close(conn)
 
-	snapshot := pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly}
-	err = pgx.BeginTxFunc(ctx, conn, snapshot, func(tx pgx.Tx) error {
-		if _, err := tx.Exec(ctx, "SET LOCAL lock_timeout = '2s'"); err != nil {
-			return err
-		}
-
+	err = inventory.ReadInSnapshot(ctx, conn, func(tx pgx.Tx) error {
 		tables, err = inventory.ReadLiveTables(ctx, tx)
 		return err
 	})

@@ -13,6 +13,17 @@ import (
 
 const deletionsSQL = "SELECT schemaname || '.' || relname, n_tup_del FROM pg_catalog.pg_stat_user_tables"
 
+// ReadInSnapshot reads a live database in one transaction, which waits only briefly for locks.
+func ReadInSnapshot(ctx context.Context, conn *pgx.Conn, read func(pgx.Tx) error) error {
+	snapshot := pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly}
+	return pgx.BeginTxFunc(ctx, conn, snapshot, func(tx pgx.Tx) error {
+		if _, err := tx.Exec(ctx, "SET LOCAL lock_timeout = '2s'"); err != nil {
+			return err
+		}
+		return read(tx)
+	})
+}
+
 // ReadLiveTables returns the tables that a backup would have now. It counts the rows of small ones.
 func ReadLiveTables(ctx context.Context, tx pgx.Tx) (tables []backup.LiveTable, _ error) {
 	contents, err := Read(ctx, tx)

@@ -61,11 +61,7 @@ func compareMigrations(ctx context.Context, live *pgx.Conn, b backup.Backup) (*t
 	}
 
 	var present toolhistory.State
-	err := pgx.BeginTxFunc(ctx, live, pgx.TxOptions{AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
-		_, err := tx.Exec(ctx, "SET LOCAL lock_timeout = '2s'")
-		if err != nil {
-			return err
-		}
+	err := inventory.ReadInSnapshot(ctx, live, func(tx pgx.Tx) (err error) {
 		present, err = source.Read(ctx, tx)
 		return err
 	})

@@ -172,11 +172,7 @@ func checkCanRenameLive(ctx context.Context, s *dbserver.Server, plan *Plan) err
 func readDataLoss(ctx context.Context, s *dbserver.Server, live *pgx.Conn, b backup.Backup, plan *Plan) error {
 	loss := &restore.DataLoss{Since: b.Started, WALBytes: -1}
 	replaced := &restore.LiveDatabase{IsInPlace: s.RestoresInPlace()}
-	snapshot := pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly}
-	err := pgx.BeginTxFunc(ctx, live, snapshot, func(tx pgx.Tx) error {
-		if _, err := tx.Exec(ctx, "SET LOCAL lock_timeout = '2s'"); err != nil {
-			return err
-		}
+	err := inventory.ReadInSnapshot(ctx, live, func(tx pgx.Tx) error {
 		contents, err := inventory.ReadCatalogue(ctx, tx)
 		if err == nil {
 			plan.Properties, err = inventory.ReadDatabaseProperties(ctx, tx)

@@ -18,7 +18,7 @@ func separateEmptiedTables(
 	for _, table := range omitted {
 		sum := restore.TableChange{Name: table.Name}
 		for i, part := range live.Tables {
-			isPart := backup.OmittedTables{table}.Includes(qualifyTable(part)) || part.PartitionOf == table.Name
+			isPart := backup.OmittedTables{table}.Includes(part.QualifiedName()) || part.PartitionOf == table.Name
 			if !isPart {
 				continue
 			}
@@ -41,7 +41,7 @@ func selectReplacedInPlace(b backup.Backup, otherSchemas []string) backup.Omitte
 	var names []string
 	for _, table := range b.Contents.Tables {
 		if isReplacedInPlace(table, otherSchemas) {
-			names = append(names, qualifyTable(table))
+			names = append(names, table.QualifiedName())
 		}
 	}
 	return b.WithoutRows.Select(names...)

@@ -18,16 +18,14 @@ import (
 // stands for a whole copy.
 type tableSet map[string]bool
 
-func (t tableSet) HasTable(table backup.Table) bool { return t[qualifyTable(table)] }
+func (t tableSet) HasTable(table backup.Table) bool { return t[table.QualifiedName()] }
 
 // addRecords adds the migration histories. They say which migrations the rows of a copy have missed.
 func (t tableSet) addRecords(b backup.Backup) {
 	for _, table := range ops.Filter(b.Contents.Tables, b.IsRecord) {
-		t[qualifyTable(table)] = true
+		t[table.QualifiedName()] = true
 	}
 }
-
-func qualifyTable(table backup.Table) string { return table.Schema + "." + table.Name }
 
 // previewPartialCopy chooses the tables that the target names, or else those that have lost something since the backup. It
 // adds the tables that refer to them if there is room, because their rows may have been deleted along with the others.
@@ -38,7 +36,7 @@ func previewPartialCopy(ctx context.Context, s *dbserver.Server, b backup.Backup
 			names, err = findTablesWithLosses(ctx, tx, b)
 		}
 		if err == nil {
-			err = readDependentTables(ctx, tx, names, partitions, referring)
+			err = tx.QueryRow(ctx, dependentTablesSQL, names).Scan(&partitions, &referring)
 		}
 		return err
 	})
@@ -47,18 +45,19 @@ func previewPartialCopy(ctx context.Context, s *dbserver.Server, b backup.Backup
 	}
 
 	for _, name := range names {
-		named := ops.Filter(b.Contents.Tables, func(t backup.Table) bool { return t.Name == name || qualifyTable(t) == name })
+		hasName := func(t backup.Table) bool { return t.Name == name || t.QualifiedName() == name }
+		named := ops.Filter(b.Contents.Tables, hasName)
 		if len(named) == 0 && !partitions[name] {
 			plan.addFault("The backup has no table %s.", ops.PrintableName(name))
 		}
 		for _, table := range named {
-			partitions[qualifyTable(table)] = true
+			partitions[table.QualifiedName()] = true
 		}
 	}
 
 	maps.Copy(referring, partitions)
 	for _, tables := range []tableSet{referring, partitions} {
-		plan.CopiedTables = ops.Map(ops.Filter(b.SavedTables(), tables.HasTable), qualifyTable)
+		plan.CopiedTables = ops.Map(ops.Filter(b.SavedTables(), tables.HasTable), backup.Table.QualifiedName)
 		tables.addRecords(b)
 		plan.Current.NeededBytes = estimateCopyBytes(b, tables)
 		plan.Omissions.FilledTables = tables
@@ -97,13 +96,14 @@ func findTablesWithLosses(ctx context.Context, tx pgx.Tx, b backup.Backup) (name
 	live, err := inventory.ReadLiveTables(ctx, tx)
 	for _, count := range backup.CompareCounts(omitRecords(b, b.SavedTables()), live) {
 		if !count.IsLive || count.CountLostRows() > 0 || count.LostColumns > 0 {
-			names = append(names, ops.Map(count.Saved, qualifyTable)...)
+			names = append(names, ops.Map(count.Saved, backup.Table.QualifiedName)...)
 		}
 	}
 	return names, err
 }
 
-// dependentTablesSQL selects the tables named in $1, their partitions, and the tables that refer to any of them, also indirectly.
+// dependentTablesSQL selects two sets: the tables named in $1 with their partitions, and the tables that refer to any
+// of them, also indirectly. The first one also has the names that the live database has, as they were given.
 const dependentTablesSQL = `WITH RECURSIVE tables AS (
 		SELECT c.oid, relname::text, nspname || '.' || relname AS name FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
 		WHERE relkind IN ('r', 'p')),
@@ -112,24 +112,10 @@ const dependentTablesSQL = `WITH RECURSIVE tables AS (
 	related (oid, is_referring) AS (
 		SELECT oid, false FROM tables WHERE ARRAY[name, relname] && $1::text[] COLLATE "C"
 		UNION SELECT child, is_referring OR is_reference FROM related JOIN link ON parent = oid)
-	SELECT name, is_referring FROM related JOIN tables USING (oid)
-	UNION SELECT relname, false FROM tables WHERE relname = ANY ($1)`
-
-// readDependentTables fills both sets. partitions also gets the names that the live database has, as they were given.
-func readDependentTables(ctx context.Context, tx pgx.Tx, names []string, partitions, referring tableSet) error {
-	rows, _ := tx.Query(ctx, dependentTablesSQL, names) // ForEachRow has its error
-	var name string
-	var isReferring bool
-	_, err := pgx.ForEachRow(rows, []any{&name, &isReferring}, func() error {
-		if isReferring {
-			referring[name] = true
-		} else {
-			partitions[name] = true
-		}
-		return nil
-	})
-	return err
-}
+	SELECT coalesce(json_object_agg(name, true) FILTER (WHERE NOT is_referring), '{}'),
+		coalesce(json_object_agg(name, true) FILTER (WHERE is_referring), '{}')
+	FROM (SELECT name, is_referring FROM related JOIN tables USING (oid)
+		UNION SELECT relname, false FROM tables WHERE relname = ANY ($1)) found`
 
 // estimateCopyBytes gives the tables their share of the database's size, because the manifest has no sizes of indexes.
 func estimateCopyBytes(b backup.Backup, tables tableSet) int64 {
