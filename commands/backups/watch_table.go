@@ -14,13 +14,14 @@ import (
 // newWatchTableChange takes back the answer that a table shrinks regularly. dbbot then keeps backups for it again.
 func newWatchTableChange(t Tools, table loss.TableName) storedBackupChange {
 	name := answer.ShortName(table.Short())
+	isRegular := func(b *backup.Backup) bool { return b.Expected.Covers(loss.LostTable{Name: table}) }
 	effect := answer.PlainText("If " + name + " shrinks, dbbot raises an alarm and keeps the backup from before.")
 
 	return storedBackupChange{
 		tools: t, planTitle: "Watch " + name + " again in", doneTitle: "dbbot watches " + name + " again in",
 		doneLead: effect,
 		checkAllowed: func(d DatabaseBackups, _ backup.Backup) error {
-			if d.Newest().Expected.IsShrinking(table) {
+			if isRegular(d.Newest()) {
 				return nil
 			}
 			return &ops.Error{
@@ -35,7 +36,7 @@ func newWatchTableChange(t Tools, table loss.TableName) storedBackupChange {
 			watch := func(expected *backup.ExpectedChanges) { expected.RemoveShrinking(table) }
 			return store.UpdateExpectedChanges(ctx, p.Alias, watch)
 		},
-		isDone: func(b *backup.Backup) bool { return b != nil && !b.Expected.IsShrinking(table) },
+		isDone: func(b *backup.Backup) bool { return b != nil && !isRegular(b) },
 	}
 }
 

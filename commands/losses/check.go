@@ -113,12 +113,11 @@ func (t Tools) readContents(
 	database := status.Target.Database
 
 	now := loss.Reading{At: at}
-	history, isRead := status.MigrationHistory.Value.(migrate.History)
-	if isRead && status.MigrationHistory.Fault == nil {
-		now.History = &history
-	}
-	if status.MigrationHistory.Fault == nil {
-		now.Watched = findCompleteState(status.MigrationHistory.Value)
+	if reading := status.MigrationHistory; reading.Fault == nil {
+		now.Watched = findCompleteState(reading.Value)
+		if history, isConfigured := reading.Value.(migrate.History); isConfigured {
+			now.History = &history
+		}
 	}
 
 	now.Estimates, err = t.estimateRows(ctx, database, earlier.ListTables())

@@ -17,14 +17,13 @@ type comparison struct {
 	now    rowCounts   // of newest
 	before []Backup    // newest first
 	counts []rowCounts // of before, without the tables that dbbot's own migrations have dropped
-	kept   []Backup    // all that are kept, also older ones
+	others []Backup    // all, also older ones
 }
 
 // compareWithPredecessors takes other backups of the same database in any order. It ignores those that are newer than
 // b or not verified.
 func (b Backup) compareWithPredecessors(others []Backup) comparison {
-	c := comparison{newest: b, now: b.countRows(b, nil), before: b.listPredecessors(others)}
-	c.kept = ops.Filter(others, func(o Backup) bool { return o.KeepReason != nil })
+	c := comparison{newest: b, now: b.countRows(b, nil), before: b.listPredecessors(others), others: others}
 
 	dropped := map[string]bool{}
 	renamed := renames{} // also for the backups without OIDs
@@ -77,8 +76,8 @@ func (b Backup) findTablesMissingIn(newer Backup) map[string]bool {
 
 // listLaterRestores returns the tables that dbbot has restored since a backup that lacks their rows.
 func (c comparison) listLaterRestores(b Backup) (restored []loss.LostTable) {
-	for _, kept := range c.kept {
-		for _, table := range kept.KeepReason.LostTables {
+	for _, kept := range c.others {
+		for _, table := range kept.listLosses() {
 			if kept.Started.Before(b.Started) && b.Started.Before(table.RestoredAt) {
 				restored = append(restored, table)
 			}

@@ -48,10 +48,6 @@ func (b Backup) IsKeptWithoutLimit() bool { return b.KeepReason != nil && b.Keep
 // HasExpired reports whether the retention rules apply again.
 func (k KeepReason) HasExpired(now time.Time) bool { return !k.Until.IsZero() && !now.Before(k.Until) }
 
-func (b Backup) isKeptByPerson() bool {
-	return b.IsKeptWithoutLimit() && b.KeepReason.By != ops.DbbotUser
-}
-
 // UpdateLosses returns the backups with the reasons and answers that follow from some steps. Before each step, it adds
 // the losses that the newest backup shows. A reason that has not changed keeps its address. backups are newest first,
 // and not empty.
@@ -108,8 +104,9 @@ func (b Backup) updateKeepReason(updated loss.Backup, now time.Time) *KeepReason
 
 	reason := KeepReason{At: now, By: updated.End.By, Why: updated.End.Why}
 	open := ops.Filter(updated.Lost, loss.LostTable.IsOpen)
+	isKeptByPerson := b.IsKeptWithoutLimit() && b.KeepReason.By != ops.DbbotUser
 	switch {
-	case b.isKeptByPerson(), !hasEnded && len(open) == 0:
+	case isKeptByPerson, !hasEnded && len(open) == 0:
 		reason = *b.KeepReason
 	case updated.End.NeedsRelease:
 	case len(open) > 0:

@@ -37,6 +37,7 @@ func CompareCounts(saved []Table, live []LiveTable) []TableCount {
 		roots[t.QualifiedName()] = name
 
 		count := counts[name]
+		count.Name = loss.TableName(name)
 		count.IsLive = true
 		count.IsEstimate = count.IsEstimate || t.IsEstimate
 		count.IsUnknown = count.IsUnknown || t.Rows < 0 || t.CountError != ""
@@ -49,17 +50,14 @@ func CompareCounts(saved []Table, live []LiveTable) []TableCount {
 	for _, t := range saved {
 		name := cmp.Or(t.PartitionRoot, roots[t.QualifiedName()], t.QualifiedName())
 		count := counts[name]
+		count.Name = loss.TableName(name)
 		count.Saved = append(count.Saved, t)
 		count.SavedRows += t.Rows
 		count.LostColumns -= t.DroppedColumns
 		counts[name] = count
 	}
 
-	return ops.Map(slices.Sorted(maps.Keys(counts)), func(name string) TableCount {
-		count := counts[name]
-		count.Name = loss.TableName(name)
-		return count
-	})
+	return slices.SortedFunc(maps.Values(counts), func(x, y TableCount) int { return cmp.Compare(x.Name, y.Name) })
 }
 
 // minEstimatedLossShare is the part of its rows that a table must lack if their number is only an estimate.

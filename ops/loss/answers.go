@@ -98,10 +98,6 @@ func (a *Answers) RemoveShrinking(name TableName) {
 	a.Shrinking = slices.DeleteFunc(slices.Clone(a.Shrinking), func(t ShrinkingTable) bool { return t.Name == name })
 }
 
-func (a *Answers) IsShrinking(name TableName) bool {
-	return slices.ContainsFunc(a.Shrinking, func(t ShrinkingTable) bool { return t.Name == name })
-}
-
 // Covers reports whether a loss is regular. Dropping a table that only shrinks regularly is not.
 func (a *Answers) Covers(lost LostTable) bool {
 	return slices.ContainsFunc(a.Shrinking, func(t ShrinkingTable) bool {

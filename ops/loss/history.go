@@ -75,10 +75,7 @@ func (c Contents) findMigrationForwards(now Reading) (tool string, isFound bool)
 
 // findUnorderedTool returns a tool whose migration would explain the whole loss, if it was known to go forwards.
 func (c Contents) findUnorderedTool(now Reading, wipe Wipe) string {
-	stillExists := func(table Table) bool {
-		_, exists := now.findEstimate(table)
-		return exists
-	}
+	stillExists := func(table Table) bool { return !now.describeLoss(table).IsDropped }
 	isWorse := func(e toolhistory.Event) bool { return e.IsReplaced || e.Direction == toolhistory.Backwards }
 	events := c.listEvents(now)
 	if slices.ContainsFunc(wipe.Tables, stillExists) || slices.ContainsFunc(events, isWorse) {

@@ -121,9 +121,8 @@ func (c Contents) forgetExplained(now Reading) Contents {
 	c.Dropped = DroppedTables{}
 	tool, hasMigrated := c.findMigrationForwards(now)
 	wasDropped := func(table Table) bool {
-		_, exists := now.findEstimate(table)
 		wasThereBefore := now.Watched == nil || !table.GoodAt.Before(c.HistoryGoodAt)
-		return !exists && hasMigrated && wasThereBefore
+		return now.describeLoss(table).IsDropped && hasMigrated && wasThereBefore
 	}
 	if now.Watched != nil && !approved.Rows {
 		c.Dropped = DroppedTables{Tool: tool, Tables: ops.Filter(c.Tables, wasDropped)}

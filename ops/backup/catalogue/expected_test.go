@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/loss"
 	"github.com/dbbot/dbbot/ops/testkit"
 )
 
@@ -27,7 +28,8 @@ func TestExpectedChangesApplyOnlyIfTheirFileIsUnderstood(t *testing.T) {
 
 			all, faults, err := c.List(t.Context(), "orders")
 			testkit.FailOnError(t, err)
-			if got := all[0].Expected.IsShrinking("public.events"); got != tt.applies || len(faults) != tt.faultCount {
+			got := all[0].Expected.Covers(loss.LostTable{Name: "public.events"})
+			if got != tt.applies || len(faults) != tt.faultCount {
 				t.Errorf("applies = %t, faults = %q, want %t and %d", got, faults, tt.applies, tt.faultCount)
 			}
 
