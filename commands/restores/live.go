@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 )
 
@@ -164,11 +165,12 @@ func (t Tools) backUpIfNeededAndRewindLive(ctx context.Context, request approval
 	if err := provider.RestoreInPlace(ctx, plan.Point, copyName, func(phase string) { progress(phase, 0, 0) }); err != nil {
 		return failureView, err
 	}
-	if t.Databases[plan.Alias].Backups != nil {
-		_ = t.Restores.RecordRestore(ctx, plan.Alias, plan.Point.At) // if the store fails, the loss only stays open
-	}
 
 	view := plan.rewoundView(retained)
+	if t.Databases[plan.Alias].Backups != nil {
+		err := t.Restores.RecordRestore(ctx, plan.Alias, plan.Point.At)
+		view = view.WithNotes(answer.PrintableLines(backup.DescribeUnrecordedRestore(err))...)
+	}
 	t.addUndoneToResult(ctx, &view, plan.Alias, replaced)
 	return view, nil
 }

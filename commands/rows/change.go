@@ -113,7 +113,7 @@ func (t Tools) runStatementOrRestoreRows(
 		_, _ = t.Statements.RunReadOnly(ctx, plan.Alias, tablerows.FindDropOfNewIndex(statement.Node, &plan.UndoSQL))
 	}
 
-	t.recordRestoredTables(ctx, plan, source, result.Inserted)
+	recordErr := t.recordRestoredTables(ctx, plan, source, result.Inserted)
 
 	view := plan.outcomeView(request, &result)
 	if plan.CopyName != "" && len(plan.Columns) == 0 {
@@ -131,7 +131,7 @@ func (t Tools) runStatementOrRestoreRows(
 
 	inSchema := t.describeIndexInSchema(ctx, plan.Alias, plan.SQL, plan.UndoSQL)
 	view.Parts, view.Short.Parts = append(view.Parts, inSchema...), append(view.Short.Parts, inSchema...)
-	return view, nil
+	return view.WithNotes(answer.PrintableLines(backup.DescribeUnrecordedRestore(recordErr))...), nil
 }
 
 // serializeProgress lets a change of rows report its phases while another goroutine reports its waits for locks.

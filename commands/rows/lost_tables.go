@@ -11,9 +11,9 @@ import (
 // recordRestoredTables follows an undo, or a restore from a copy. If it fails, the loss stays open with its alarm.
 func (t Tools) recordRestoredTables(
 	ctx context.Context, plan rowChangePlan, source copySource, inserted []tablerows.InsertedRows,
-) {
+) error {
 	if len(inserted) == 0 || t.Databases[plan.Alias].Backups == nil {
-		return
+		return nil
 	}
 
 	isBack := func(kept loss.Backup, lost loss.LostTable) bool {
@@ -31,7 +31,8 @@ func (t Tools) recordRestoredTables(
 		}
 		return string(source.backup.ID) == kept.ID && t.hasAllRowsOfCopy(ctx, plan.Alias, source, table)
 	}
-	_, _ = t.BackupEditor.UpdateLosses(ctx, plan.Alias, func(record *loss.Record) { record.EndRestored(isBack) })
+	_, err := t.BackupEditor.UpdateLosses(ctx, plan.Alias, func(record *loss.Record) { record.EndRestored(isBack) })
+	return err
 }
 
 // hasAllRowsOfCopy compares the keys, because a restore may select or skip rows, and new rows hide that in a count.

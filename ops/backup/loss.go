@@ -17,6 +17,16 @@ func describeLoss(tables []loss.LostTable) string {
 	return ops.RedactedExcerpt(loss.Describe(tables, maxNames))
 }
 
+// DescribeUnrecordedRestore returns a note for the result of a restore if the loss could not be ended.
+func DescribeUnrecordedRestore(err error) []string {
+	if err == nil {
+		return nil
+	}
+
+	const text = "An alarm about lost data may stay open, because dbbot could not record this restore. "
+	return []string{text + ops.ErrorMessage(err, ops.RedactedExcerpt(err.Error()))}
+}
+
 // IsKeptForLoss reports whether the backup has data that newer ones lack, and that loss has not ended.
 func (b Backup) IsKeptForLoss() bool {
 	return b.KeepReason != nil && (b.KeepReason.By == ops.DbbotUser || len(b.ListOpenLosses()) > 0)

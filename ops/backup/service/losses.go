@@ -53,10 +53,11 @@ func (s storeCatalogue) releaseExpiredBackups(ctx context.Context, backups []bac
 }
 
 // RecordRestore ends the losses that a restore of the whole live database has repaired, with data from some time.
-func (s *Service) RecordRestore(ctx context.Context, database string, from time.Time) error {
+func (s *Service) RecordRestore(ctx context.Context, database string, from time.Time) (countErr error) {
 	readTables := sync.OnceValues(func() ([]backup.LiveTable, error) { return s.ReadLiveTables(ctx, database) })
 	countRows := func(name loss.TableName) (rows int64) {
-		live, _ := readTables() // without them, the loss stays open
+		live, err := readTables()
+		countErr = err
 		for _, table := range live {
 			if table.CountedName() == name {
 				rows += table.Rows
@@ -66,7 +67,7 @@ func (s *Service) RecordRestore(ctx context.Context, database string, from time.
 	}
 
 	_, err := s.UpdateLosses(ctx, database, func(record *loss.Record) { record.ApplyRestore(from, countRows) })
-	return err
+	return errors.Join(err, countErr)
 }
 
 // UpdateExpectedChanges changes the answers that people have given about a database.

@@ -93,7 +93,8 @@ func (s *Service) Restore(
 	report.Notes = append(report.Notes, leased.notes...)
 
 	if err == nil && !leased.Backup.FailedVerification() && s.databases[database].isLive(ctx, destination, target.URL) {
-		_ = s.RecordRestore(ctx, database, leased.Backup.Started) // if the store fails, the loss only stays open
+		recordErr := s.RecordRestore(ctx, database, leased.Backup.Started)
+		report.Notes = append(report.Notes, backup.DescribeUnrecordedRestore(recordErr)...)
 	}
 	return report, err
 }
