@@ -81,6 +81,19 @@ func (t Tools) findWatchedMigration(ctx context.Context, database string, from, 
 	return record.FindLastChange(from, to)
 }
 
+// BuildDroppedNotice says that a watched migration has dropped large tables. It may be intended, so it is no alarm.
+func BuildDroppedNotice(target ops.Target, dropped loss.DroppedTables) answer.View {
+	rows, names := sumTables(dropped.Tables)
+	count := ops.FormatCount(len(names), "table")
+	title := "A migration by " + dropped.Tool + " dropped " + count + " of " + answer.ShortName(target.Database)
+	view := answer.NewShort(ops.NoSeverity, title)
+	view.Lead = answer.Textf("%v had about %s.", answer.LiteralNames(ops.Map(names, loss.TableName.Short)), rows)
+
+	restore := "/db " + command.FormatCall(command.BackupBeforeInfo.DatabaseCall(target.Database))
+	view.Notes = []answer.Text{answer.Textf("If that was a mistake: %v", answer.LiteralSpan(restore))}
+	return *view
+}
+
 // sumTables returns a text like "4,500 rows" for all tables, and their names.
 func sumTables(tables []loss.Table) (rows string, names []loss.TableName) {
 	var sum int64

@@ -66,21 +66,14 @@ func (r Reading) findEstimate(table Table) (_ Estimate, exists bool) {
 // seemsEmptied judges by the statistics, which also vanish after a reset, a crash or a suspension.
 func (r Reading) seemsEmptied(table Table) bool {
 	estimate, exists := r.findEstimate(table)
-	if !exists {
-		return true
-	}
-
-	return table.isNearlyEmptyWith(estimate.Rows) && estimate.Revision != table.CountedRevision
+	isDisproved := exists && estimate.Revision == table.CountedRevision
+	return table.isNearlyEmptyWith(estimate.Rows) && !isDisproved
 }
 
 func (r Reading) isEmptied(table Table) bool {
 	estimate, exists := r.findEstimate(table)
-	if !exists {
-		return true
-	}
-
 	rows, isCounted := r.Counts[estimate.OID]
-	return isCounted && rows < table.countLimit()
+	return !exists || (isCounted && rows < table.countLimit())
 }
 
 func (r Reading) describeLoss(table Table) LostTable {

@@ -138,12 +138,9 @@ func (c Contents) findWipe(now Reading) *Wipe {
 	emptied := ops.Filter(c.Tables, now.isEmptied)
 	hasLostRows := c.areEnoughForWipe(emptied)
 
-	hasLostHistory := false
-	if c.missesHistory(now) {
-		// golang-migrate truncates its table for each version, so one reading without rows proves nothing.
-		hasLostHistory = now.lacksHistoryTable() || c.WasHistoryEmpty || hasLostRows
-	}
-
+	// golang-migrate truncates its table for each version, so one reading without rows proves nothing.
+	isConfirmed := c.WasHistoryEmpty || hasLostRows
+	hasLostHistory := c.missesHistory(now) && (isConfirmed || now.lacksHistoryTable())
 	if !hasLostRows && !hasLostHistory {
 		return nil
 	}
