@@ -33,6 +33,8 @@ type fakeRestores struct {
 	orphanedOutcome restore.OrphanedRunOutcome
 	copies          []restore.RetainedDatabase
 	calls           []string
+
+	recordErr error
 }
 
 func (f *fakeRestores) PreviewRestore(_ context.Context, _ string, _ backup.ID, to service.Destination) (restore.Preview, error) {
@@ -75,7 +77,7 @@ func (f *fakeRestores) FindUnsavedRows(context.Context, string, restore.Retained
 	return restore.UnsavedRows{}
 }
 
-func (f *fakeRestores) RecordRestore(context.Context, string, time.Time) error { return nil }
+func (f *fakeRestores) RecordRestore(context.Context, string, time.Time) error { return f.recordErr }
 
 func (f *fakeRestores) CheckLiveReplaceable(context.Context, string) error { return f.replaceableErr }
 

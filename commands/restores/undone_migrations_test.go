@@ -75,6 +75,33 @@ func TestProvidersRestoreCountsMigrationsBeforeItAndNamesThemAfterIt(t *testing.
 	expectText(t, view.Short.FormatText(), undone)
 }
 
+func TestProvidersRestoreSaysWhyItsLossStaysOpen(t *testing.T) {
+	for cause, err := range map[string]error{
+		"":                    nil,
+		"The bucket is gone.": errors.Join(&ops.Error{Message: "The bucket is gone."}, context.Canceled),
+		"lock timeout":        errors.New("lock timeout"),
+	} {
+		neon := NewFakeNeon()
+		at := neon.History.EarliestMoment.Add(time.Hour).UTC()
+		restorer, tools := restoreTools(NightlyBackups())
+		restorer.recordErr = err
+		Configure(tools.Databases, "orders", func(d *command.Database) { d.Provider = neon })
+
+		change := ParseChange(t, tools, "rewind live "+at.Format("2006-01-02T15:04Z")+" orders")
+		planned, err := change.Plan(t.Context())
+		testkit.FailOnError(t, err)
+		view, err := change.Run(t.Context(), SampleRequest, planned.Plan, IgnoreProgress)
+		testkit.FailOnError(t, err)
+
+		text := view.Short.FormatText()
+		if cause != "" {
+			expectText(t, text, "may stay open, because dbbot could not record this restore. "+cause)
+		} else if strings.Contains(text, "may stay open") {
+			t.Errorf("want no note in:\n%s", text)
+		}
+	}
+}
+
 func TestUndoSaysIfItCannotCompareTheHistories(t *testing.T) {
 	denied := &ops.Error{Message: "dbbot may not read the history.", Hint: "GRANT SELECT."}
 	for cause, histories := range map[string]*FakeHistories{

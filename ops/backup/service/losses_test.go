@@ -200,6 +200,20 @@ func TestRestoreAtTheProviderEndsALossOnlyIfItsRowsAreBack(t *testing.T) {
 	f.expectState(full, "35 days")
 }
 
+func TestRestoreReportsThatItCannotCountTheRowsOfALoss(t *testing.T) {
+	f := newLossFixture(t)
+	full := f.backUpAfter()
+	beforeLoss := time.Now()
+	f.backUpAfter("TRUNCATE orders")
+
+	_, err := clustertest.Connect(t, f.database.LiveURL.Reveal()).Exec(t.Context(), "BEGIN; LOCK orders")
+	testkit.FailOnError(t, err)
+	if err := f.RecordRestore(t.Context(), "orders", beforeLoss); err == nil {
+		t.Error("got no error, although the table is locked")
+	}
+	f.expectState(full, lostOrders)
+}
+
 func TestRestoreIntoAnotherDatabaseEndsNoLoss(t *testing.T) {
 	f := newLossFixture(t)
 	full := f.backUpAfter()
