@@ -185,7 +185,7 @@ const recentLossTTL = 7 * 24 * time.Hour
 func (t Tools) offerEarlierBackup(
 	ctx context.Context, section *answer.Section, stored backups.DatabaseBackups, later backup.Backup,
 ) {
-	earlier, loss := backup.FindBackupBeforeLossOrDrop(stored.Backups, later.ID)
+	earlier, loss := backup.FindBackupBeforeLossOrDrop(stored.Backups, later)
 	if loss == "" {
 		return
 	}

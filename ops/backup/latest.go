@@ -62,18 +62,13 @@ func (b Backup) listUnrecordedLosses(successor, newest Backup) []loss.LostTable 
 
 // FindBackupBeforeLossOrDrop is FindBackupBeforeLoss, but also finds the backup before a migration of dbbot that has
 // dropped tables. That is no loss which needs an alarm, but people may regret it.
-func FindBackupBeforeLossOrDrop(backups []Backup, chosen ID) (earlier Backup, lacked string) {
-	if earlier, lacked = FindBackupBeforeLoss(backups, chosen); lacked != "" {
+func FindBackupBeforeLossOrDrop(backups []Backup, chosen Backup) (earlier Backup, lacked string) {
+	if earlier, lacked = FindBackupBeforeLoss(backups, chosen.ID); lacked != "" {
 		return earlier, lacked
 	}
 
-	position := slices.IndexFunc(backups, func(b Backup) bool { return b.ID == chosen })
-	if position < 0 {
-		return Backup{}, ""
-	}
-
-	for _, b := range backups[position+1:] {
-		dropped := ops.Filter(backups[position].ListLossesSince(b), func(t loss.LostTable) bool { return t.IsDropped })
+	for _, b := range ops.Filter(backups, func(b Backup) bool { return b.Started.Before(chosen.Started) }) {
+		dropped := ops.Filter(chosen.ListLossesSince(b), func(t loss.LostTable) bool { return t.IsDropped })
 		if b.By == ByMigration && !b.FailedVerification() && len(dropped) > 0 {
 			return b, describeLoss(dropped)
 		}

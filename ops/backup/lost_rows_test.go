@@ -99,7 +99,7 @@ func TestTableThatOwnMigrationDropsIsNoLossButStaysAChoice(t *testing.T) {
 			t.Errorf("%s: got the loss %q and %q, want them: %t", name, lost, anomalies, tt.wantsLoss)
 		}
 
-		earlier, _ := FindBackupBeforeLossOrDrop(all, all[0].ID)
+		earlier, _ := FindBackupBeforeLossOrDrop(all, all[0])
 		if want := all[tt.laterBackups].ID; tt.by == ByMigration && earlier.ID != want {
 			t.Errorf("%s: got the choice %q, want %s", name, earlier.ID, want)
 		}
