@@ -55,19 +55,16 @@ func MentionSpan(person ops.PersonID) Span { return Span{Kind: Mention, Text: pe
 
 func InCurlyQuotes(s string) string { return "“" + strings.TrimSpace(s) + "”" }
 
-// JoinWithAnd joins "a, b and c".
-func JoinWithAnd(parts []Text) Text {
+// JoinList puts commas between the parts, and lastSeparator before the last: "a, b and c".
+func JoinList(lastSeparator string, parts []Text) Text {
 	last := max(len(parts)-1, 0)
-	return JoinTexts(" and ", JoinTexts(", ", parts[:last]...), slices.Concat(parts[last:]...))
+	return JoinTexts(lastSeparator, JoinTexts(", ", parts[:last]...), slices.Concat(parts[last:]...))
 }
 
 // JoinMentions mentions people, with commas between them and lastSeparator before the last.
 func JoinMentions(ids []string, lastSeparator string) Text {
 	mentions := ops.Map(ids, func(id string) Text { return Text{{Kind: Mention, Text: id}} })
-	if last := len(mentions) - 1; last > 0 {
-		mentions = []Text{JoinTexts(", ", mentions[:last]...), mentions[last]}
-	}
-	return JoinTexts(lastSeparator, mentions...)
+	return JoinList(lastSeparator, mentions)
 }
 
 // ReasonSuffix ends a sentence, with a person's reason if there is one.

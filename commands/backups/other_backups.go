@@ -43,7 +43,7 @@ func DescribeLostRows(lost []backup.TableCount) answer.Text {
 	if others := len(lost) - len(parts); others > 0 {
 		parts = append(parts, answer.PlainText("rows of "+ops.FormatCount(others, "other table")))
 	}
-	return answer.JoinWithAnd(parts)
+	return answer.JoinList(" and ", parts)
 }
 
 // The names of the buttons for the second of two backups.

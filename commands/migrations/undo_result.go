@@ -119,8 +119,7 @@ func addUndoOffer(
 		section.Buttons = []answer.Button{requests.UndoMigrationButton(request)}
 		outcome.Result.CanUndoMigration = true
 	}
-	outcome.AddSection(section)
-	outcome.Short.AddParagraph(ops.NoSeverity, section.Summary).Buttons = section.Buttons
+	outcome.AddToBothLevels(section)
 }
 
 // addUndoCheck says whether the objects are as before the migrations, if all steps were generated.

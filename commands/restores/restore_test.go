@@ -25,7 +25,8 @@ func backupsAfterLoss() (contents service.StoreContents, kept backup.ID) {
 		contents.Backups = append(contents.Backups, BackupDaysAgo(days, VerificationDaysAgo(days)))
 	}
 	contents.Backups[2].KeepReason = &backup.KeepReason{
-		By: ops.DbbotUser, Why: "newer backups lack public.orders (0, and 500 before)",
+		By:  ops.DbbotUser,
+		Why: "newer backups lack public.orders (0, and 500 before)",
 	}
 	return contents, contents.Backups[2].ID
 }

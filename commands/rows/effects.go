@@ -21,11 +21,13 @@ func tableNameSpan(quoted string) answer.Span {
 }
 
 func joinTableNames(quoted []string) answer.Text {
-	return answer.JoinWithAnd(ops.Map(quoted, func(name string) answer.Text { return answer.Text{tableNameSpan(name)} }))
+	format := func(name string) answer.Text { return answer.Text{tableNameSpan(name)} }
+	return answer.JoinList(" and ", ops.Map(quoted, format))
 }
 
 func joinLiteralNames(names []string) answer.Text {
-	return answer.JoinWithAnd(ops.Map(names, func(name string) answer.Text { return answer.Text{answer.LiteralName(name)} }))
+	format := func(name string) answer.Text { return answer.Text{answer.LiteralName(name)} }
+	return answer.JoinList(" and ", ops.Map(names, format))
 }
 
 // formatTablesInTitle names one or two tables, and counts more.
@@ -42,7 +44,7 @@ func namesOfTables(tables []tablerows.ChangedTable) []string {
 
 // joinRowCounts returns "2 rows of users and 1 row of teams".
 func joinRowCounts(tables []tablerows.ChangedTable) answer.Text {
-	return answer.JoinWithAnd(ops.Map(tables, func(t tablerows.ChangedTable) answer.Text {
+	return answer.JoinList(" and ", ops.Map(tables, func(t tablerows.ChangedTable) answer.Text {
 		return answer.Textf("%s of %v", answer.FormatGroupedCount(t.Rows, "row"), tableNameSpan(t.Table))
 	}))
 }
@@ -126,7 +128,8 @@ func describeTriggerTables(effect tablerows.TriggerEffect) answer.Text {
 
 // addWriteEffects says what else happens when dbbot restores rows.
 func addWriteEffects(view *answer.View, write tablerows.WritePreview) {
-	view.AddResults(newSentenceSection("related_rows", "Related rows", ops.Warning, describeReferencingRows(write.ReferencingTables)))
+	related := describeReferencingRows(write.ReferencingTables)
+	view.AddResults(newSentenceSection("related_rows", "Related rows", ops.Warning, related))
 	view.AddResults(triggerSection(write.RunningTriggers, write.TriggerEffect))
 
 	if len(write.RunningTriggers) > 0 {

@@ -88,7 +88,8 @@ func (s statementCard) addEffectsOfEach(view *answer.View) {
 	section := answer.Section{ID: "statements", Title: "Statements", Lines: lines}
 	view.AddSection(section)
 	view.Short.AddSection(section)
-	view.AddResults(newSentenceSection("related_rows", "Related rows", ops.NoSeverity, describeReferencingRows(s.effect.ReferencingTables)))
+	related := describeReferencingRows(s.effect.ReferencingTables)
+	view.AddResults(newSentenceSection("related_rows", "Related rows", ops.NoSeverity, related))
 	view.AddResults(triggerSection(s.effect.Triggers, s.effect.TriggerEffect))
 }
 
@@ -119,7 +120,7 @@ func summarizeStatements(statements []script.Statement, ownRows []tablerows.Chan
 		return "No row has changed"
 	}
 
-	changes := answer.JoinWithAnd(ops.Map(verbs, func(verb string) answer.Text {
+	changes := answer.JoinList(" and ", ops.Map(verbs, func(verb string) answer.Text {
 		return answer.PlainText(verb + " " + answer.FormatGroupedCount(rowsByVerb[verb], "row"))
 	}))
 	return answer.Capitalize(changes.String()) + " in " + formatTablesInTitle(tables) + formatRelatedRows(totalRows-tablerows.SumChangedRows(ownRows))

@@ -75,7 +75,7 @@ func (r rowChangePlan) omittedValuesSection() *answer.Section {
 }
 
 func onlyDroppedColumnsError(omitted []tablerows.OmittedColumn) error {
-	columns := answer.JoinWithAnd(ops.Map(omitted, func(column tablerows.OmittedColumn) answer.Text {
+	columns := answer.JoinList(" and ", ops.Map(omitted, func(column tablerows.OmittedColumn) answer.Text {
 		return answer.Textf("%v of %v", answer.LiteralName(column.Name), tableNameSpan(column.Table))
 	}))
 	return &ops.Error{

@@ -128,7 +128,10 @@ func TestEmptySchemaPublicIsALossEvenIfOtherSchemasKeepRows(t *testing.T) {
 		after []Table
 		want  string
 	}{
-		"reset":              {buildTables(0, 0, 3), "customers went from 12 rows to 0, invoices went from 5 rows to 0"},
+		"reset": {
+			buildTables(0, 0, 3),
+			"customers went from 12 rows to 0, invoices went from 5 rows to 0",
+		},
 		"one small table":    {buildTables(12, 0, 3), ""},
 		"a queue is drained": {buildTables(12, 5, 0), ""},
 	} {

@@ -100,7 +100,11 @@ func TestLastBackupBeforeDataLossIsFound(t *testing.T) {
 		"mostly deleted": {rows(1000), rows(9999), "orders went from 9,999 rows to 1,000"},
 		"lost before":    {rows(0), rows(0), ""},
 		"all ten rows":   {rows(0), rows(10), "orders went from 10 rows to 0"},
-		"documents":      {rows(9999), func(b *Backup) { b.Contents.LargeObjects = 500 }, "pg_catalog.pg_largeobject went from 500 rows to 0"},
+		"documents": {
+			rows(9999),
+			func(b *Backup) { b.Contents.LargeObjects = 500 },
+			"pg_catalog.pg_largeobject went from 500 rows to 0",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			all := nightlyBackups(5)
