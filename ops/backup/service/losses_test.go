@@ -137,7 +137,7 @@ func TestAnswerEndsOnlyTheLossesOfItsAlarm(t *testing.T) {
 
 	f.answer(second, "public.notes", loss.Answer{})
 	f.expectState(first, "kept")
-	f.expectState(second, "tags")
+	f.expectState(second, "tags disappeared")
 }
 
 func TestPartitionedTableShrinksRegularlyUntilThatIsTakenBack(t *testing.T) {
