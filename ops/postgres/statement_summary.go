@@ -21,10 +21,44 @@ func (n NormalizedSQL) Summarize() string {
 	return string(n)
 }
 
+// apiRequest matches how PostgREST begins the statement of each request.
+var apiRequest = lazyregexp.New(`^WITH pgrst_source AS ?\( ?`)
+
+// apiFunctionCall matches how PostgREST calls a function, which it always names with its schema.
+var apiFunctionCall = lazyregexp.New(`^SELECT "?pgrst_call\b.*? ("[^"]+"\."[^"]+")\(`)
+
+// unwrapAPIRequest leaves out what PostgREST adds to a statement to build its answer.
+func (n NormalizedSQL) unwrapAPIRequest() NormalizedSQL {
+	prefix := apiRequest.FindString(string(n))
+	if prefix == "" {
+		return n
+	}
+
+	var inner strings.Builder
+	depth := 0
+	for _, token := range n[len(prefix):].splitTokens() {
+		switch {
+		case token == ")" && depth == 0:
+			return NormalizedSQL(strings.TrimSpace(inner.String()))
+		case token == ")":
+			depth--
+		case token == "(":
+			depth++
+		}
+		inner.WriteString(token)
+	}
+	return NormalizedSQL(inner.String()) // the server has cut the text
+}
+
 func (n NormalizedSQL) nameCommandAndTable() (name string, hasTable bool) {
+	inner := n.unwrapAPIRequest()
+	if call := apiFunctionCall.FindStringSubmatch(string(inner)); call != nil {
+		return "SELECT … FROM " + formatTableName(call[1]) + "()", true
+	}
+
 	var outside strings.Builder // the text without what is in brackets
 	depth := 0
-	for _, token := range n.splitTokens() {
+	for _, token := range inner.splitTokens() {
 		if token == ")" {
 			depth--
 		}
@@ -43,7 +77,11 @@ func (n NormalizedSQL) nameCommandAndTable() (name string, hasTable bool) {
 	if strings.HasPrefix(command, "SELECT") {
 		command = "SELECT … FROM"
 	}
-	return command + " " + strings.TrimPrefix(strings.ReplaceAll(match[2], `"`, ""), "public."), true
+	return command + " " + formatTableName(match[2]), true
+}
+
+func formatTableName(quoted string) string {
+	return strings.TrimPrefix(strings.ReplaceAll(quoted, `"`, ""), "public.")
 }
 
 // IsPlannable reports whether the statement begins with a keyword for which PostgreSQL makes a plan.
@@ -59,6 +97,8 @@ const maxListRunes = 30
 // list every column, each with its schema and table, so the condition would not fit into a message. The result is not
 // valid SQL.
 func (n NormalizedSQL) Abbreviate() string {
+	n = n.unwrapAPIRequest()
+
 	var words []string
 	var table string
 	listStarts := map[int]int{} // of the lists of columns that have not ended, by the depth of brackets

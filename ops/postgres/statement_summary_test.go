@@ -24,6 +24,45 @@ func TestStatementSummaryReturnsCommandAndTable(t *testing.T) {
 	}
 }
 
+func TestStatementOfPostgRESTIsNamedByItsTable(t *testing.T) {
+	t.Parallel()
+	const answer = `) SELECT $3::bigint AS total_result_set, pg_catalog.count(_postgrest_t) AS page_total
+		FROM ( SELECT * FROM pgrst_source ) _postgrest_t`
+	const body = `FROM (SELECT $1 AS json_data) pgrst_payload,
+		LATERAL (SELECT "id" FROM json_to_record(pgrst_payload.json_data) AS _("id" integer) ) pgrst_body `
+
+	for _, tt := range []struct{ source, want string }{
+		{` SELECT "public"."notes".* FROM "public"."notes" WHERE "public"."notes"."id" = $1 `, "SELECT … FROM notes"},
+		{`SELECT "api"."words"("notes") AS "words" FROM "api"."notes"`, "SELECT … FROM api.notes"},
+		{
+			`SELECT "public"."carts".*, row_to_json("b".*) FROM "public"."carts"
+				LEFT JOIN LATERAL ( SELECT "name" FROM "public"."buyers" ) AS "b" ON $1`,
+			"SELECT … FROM carts",
+		},
+		{`INSERT INTO "public"."notes"("id") SELECT "pgrst_body"."id" ` + body + `RETURNING $2`, "INSERT INTO notes"},
+		{`UPDATE "public"."notes" SET "id" = "pgrst_body"."id" ` + body + `RETURNING $2`, "UPDATE notes"},
+		{`DELETE FROM "public"."notes" WHERE "public"."notes"."id" = $1 RETURNING $2`, "DELETE FROM notes"},
+		{`SELECT "pgrst_call".* FROM "public"."list_notes"() pgrst_call`, "SELECT … FROM list_notes()"},
+		{
+			`SELECT pgrst_call.pgrst_scalar ` + body +
+				`, LATERAL (SELECT "public"."pay"("id" := pgrst_body."id") pgrst_scalar) pgrst_call`,
+			"SELECT … FROM pay()",
+		},
+	} {
+		for _, ending := range []string{answer, ""} { // the server cuts long texts
+			if got := NormalizeSQL("WITH pgrst_source AS (" + tt.source + ending).Summarize(); got != tt.want {
+				t.Errorf("%s\n got %s\nwant %s", tt.source, got, tt.want)
+			}
+		}
+	}
+
+	const want = "SELECT id FROM notes WHERE owner = $1"
+	sql := NormalizeSQL(`WITH pgrst_source AS ( SELECT "id" FROM "public"."notes" WHERE "owner" = $1 ` + answer)
+	if got := sql.Abbreviate(); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestAbbreviatedStatementKeepsTableAndCondition(t *testing.T) {
 	t.Parallel()
 	for sql, want := range map[NormalizedSQL]string{
