@@ -107,7 +107,7 @@ func (i *interaction) readHomeView(authorised authorisedCall, readRequests func(
 	if err != nil {
 		status.Lead = errorView(err, i.reference).Lead
 	}
-	return layOutHomeView(status, requests), requests, nil
+	return layOutHomeView(i.withCallTokens(i.ctx, status.FirstAnswer()), requests), requests, nil
 }
 
 // layOutHomeView puts the open requests first, then the databases, the ended requests and the most useful commands.
@@ -139,13 +139,22 @@ func layOutHomeView(status answer.View, requests homeRequests) answer.View {
 		{{Kind: answer.Literal, Text: "/db whoami"}, {Text: " your permissions"}},
 		{{Kind: answer.Literal, Text: "@dbbot status"}, {Text: " the same command in a thread"}},
 	}}
-	// The buttons of an answer need its token, which a home tab does not have.
-	view.Parts = slices.Concat(view.Parts, command.WithoutButtons(status).Parts, ended, []answer.Part{{Section: &usefulCommands}})
+	view.Parts = slices.Concat(view.Parts, listHomeParts(status), ended, []answer.Part{{Section: &usefulCommands}})
 	view.Notes = slices.Concat(view.Notes, status.Notes, []answer.Text{answer.PlainText(refreshNote)})
 	if requests.errorNote != nil {
 		view.Notes = append(view.Notes, requests.errorNote)
 	}
 	return view
+}
+
+// listHomeParts keeps the buttons that call a command. The others need the token of an answer, which a home tab lacks.
+func listHomeParts(status answer.View) []answer.Part {
+	callsCommand := func(b answer.Button) bool { return !b.Call.IsZero() }
+	status = status.MapSections(func(s *answer.Section) { s.Buttons = ops.Filter(s.Buttons, callsCommand) })
+	if buttons := ops.Filter(status.Buttons, callsCommand); len(buttons) > 0 {
+		status.AddSection(answer.Section{Buttons: buttons})
+	}
+	return status.Parts
 }
 
 // recordHomeOpenedAndReadRequests reads the requests for a home tab and records that the tab is open. From then on, RedrawChangedHomeTabs keeps it up to date.

@@ -340,3 +340,24 @@ func TestHomeTabShowsShortStatusInsteadOfDetails(t *testing.T) {
 		t.Errorf("got %s\nwant the short status without its details", got)
 	}
 }
+
+func TestHomeTabHasTheButtonsOfTheStatus(t *testing.T) {
+	l := newHomeFixture(t)
+	locks := command.LocksInfo.Button(ops.Target{Database: "orders"})
+	timeline := command.CallButton(command.TimelineInfo.Call())
+	l.answer = func(context.Context, command.Asker, []ops.Target) (answer.View, error) {
+		short := answer.NewShort(ops.Critical, "Sessions are blocked")
+		short.AddParagraph(ops.NoSeverity, answer.PlainText("Session 7 blocks them.")).Buttons = []answer.Button{locks}
+		short.Buttons = []answer.Button{timeline}
+		return answer.View{Title: "Status", Short: short, Buttons: answer.RefreshAndShareButtons()}, nil
+	}
+
+	l.openTab("U0ANA")
+	var got []string
+	for _, part := range l.tabs.views["U0ANA"].Parts {
+		for _, button := range part.Section.Buttons {
+			got = append(got, Click{Token: button.Token}.parseCall().Path)
+		}
+	}
+	expectEqual(t, "the commands of the buttons", strings.Join(got, " "), "locks timeline")
+}
