@@ -100,7 +100,6 @@ const (
 	minRegularPeriods    = 2    // with calls
 	minMissingCalls      = 10
 	maxStoppedShare      = 0.2 // of the usual calls, in the whole time since a statement stopped
-	minRecoveredShare    = 0.5 // of the usual calls, in one period
 
 	// A statement explains rollbacks if it stopped when they began, and if they are not far fewer than its calls.
 	maxEarlierStop         = 2 * time.Minute
@@ -113,7 +112,7 @@ const (
 
 // failureHistory has what earlier reads say about rollbacks and calls.
 type failureHistory struct {
-	firstReadAt time.Time
+	firstReadAt time.Time // after the last long pause
 	rollbacks   rollbackHistory
 	refusals    refusalHistory
 	successes   successHistory
@@ -139,17 +138,21 @@ type callHistory struct {
 
 // findFailures records a read, and compares it with the earlier ones.
 func (fh *failureHistory) findFailures(status *Status, now time.Time) Failures {
+	if now.Sub(fh.rollbacks.latest.readAt) > maxCounterPeriod {
+		fh.firstReadAt = now
+	}
+
 	if status.Counters.Fault == nil && now.Sub(fh.rollbacks.latest.readAt) >= minComparedPeriod {
 		fh.rollbacks.record(status, now)
 		if status.Statements.Fault == nil {
 			fh.refusals.record(status.Statements.Value.Refusals, fh.previous.value.ReadAt, now)
-			fh.successes.record(fh.previous, timedValue[Statements]{status.Statements.Value, now})
+			previous := fh.previous
 			fh.recordCalls(status.Statements.Value, now)
+			fh.successes.record(previous, fh.previous, fh.findStoppedTraffic)
 		}
 	}
 
 	transactions := fh.rollbacks.findFailing()
-	fh.firstReadAt = cmp.Or(fh.firstReadAt, now)
 	return Failures{
 		Transactions:        transactions,
 		Stopped:             fh.listStopped(transactions, now),
@@ -219,7 +222,7 @@ func (ch *callHistory) recordSuccesses(count int64, period time.Duration, now ti
 	ch.successCount += count
 	sinceUsual := now.Sub(ch.usualUntil)
 	hasKeptUp := float64(ch.successCount) > maxStoppedShare*ch.usualRate.predict(sinceUsual)
-	hasRecovered := float64(count) > minRecoveredShare*ch.usualRate.predict(period)
+	hasRecovered := float64(count) > problem.MinRecoveredShare*ch.usualRate.predict(period)
 
 	if count > 0 {
 		ch.attemptCount = 0
@@ -301,7 +304,7 @@ func (fh *failureHistory) listStopped(failing FailingTransactions, now time.Time
 		if allAttempts >= minFailedAttempts {
 			statement.AttemptCount = history.countFailedAttempts()
 		}
-		if history.hasStopped(fh.previous.readAt) && !fh.previous.value.UncountedIDs[id] {
+		if history.hasStopped(fh.previous.readAt) && fh.previous.value.Kinds[id] != UncountedStatement {
 			statement.NewRefusals = fh.refusals.findNew(history.stoppedRead)
 		}
 
@@ -315,6 +318,25 @@ func (fh *failureHistory) listStopped(failing FailingTransactions, now time.Time
 	}
 
 	sortMostLikelyFirst(stopped, failing)
+	return stopped
+}
+
+// findStoppedTraffic adds up the application's statements that were usual at a moment, and have stopped since.
+func (fh *failureHistory) findStoppedTraffic(moment time.Time) (stopped stoppedTraffic) {
+	var highestRate float64
+	for id, history := range fh.statements {
+		isCounted := fh.previous.value.Kinds[id] == ApplicationStatement
+		if !isCounted || history.usualUntil.Before(moment) || !history.hasStopped(fh.previous.readAt) {
+			continue
+		}
+
+		rate := history.usualRate.predict(time.Minute)
+		stopped.usualRate += rate
+		if rate > highestRate {
+			highestRate = rate
+			stopped.usualUntil = history.usualUntil
+		}
+	}
 	return stopped
 }
 

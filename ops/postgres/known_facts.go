@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
@@ -13,9 +14,9 @@ import (
 // lastAnswers has the large parts of the last status. The server still reads them each time, but does not send again
 // what dbbot knows, because providers charge for that. It needs no lock, like statusHistory.
 type lastAnswers struct {
-	history      []byte
-	statementIDs []int64
-	uncountedIDs map[int64]bool // a stored map is never changed
+	history []byte
+	callers []Caller
+	kinds   map[int64]StatementKind // a stored map is never changed
 }
 
 func (d *database) skipKnownFacts(q Query) Query {
@@ -70,9 +71,10 @@ func (la *lastAnswers) skipUnchangedHistory(q Query) Query {
 	return q.WithArgs(fmt.Sprintf("%x", sha256.Sum256(history.known)))
 }
 
-// skipKnownIDs lets the server send only the calls of known statements, without their long ids.
+// skipKnownIDs lets the server send only the calls of known statements, without their long ids and their roles.
 func (la *lastAnswers) skipKnownIDs(q Query) Query {
-	ids, store := la.statementIDs, q.storeAnswer
+	callers := la.callers
+	store := q.storeAnswer
 	q.storeAnswer = func(status *Status, answer []byte, fault *ops.Error) {
 		store(status, answer, fault)
 		if status.Statements.Fault != nil {
@@ -80,40 +82,51 @@ func (la *lastAnswers) skipKnownIDs(q Query) Query {
 		}
 
 		statements := &status.Statements.Value
-		if err := statements.addKnownCalls(ids, la.uncountedIDs, answer); err != nil {
+		if err := statements.addCalls(callers, la.kinds, answer); err != nil {
 			status.Statements = Reading[Statements]{Fault: unreadableAnswerError(q.fileName, err)}
 		}
-		la.statementIDs = slices.Collect(maps.Keys(statements.Calls))
-		la.uncountedIDs = statements.UncountedIDs
+		la.callers = slices.Collect(maps.Keys(statements.CallsByCaller))
+		la.kinds = statements.Kinds
 	}
-	return q.WithArgs(formatArray(ids))
+
+	statementIDs := ops.Map(callers, func(c Caller) int64 { return c.StatementID })
+	roleIDs := ops.Map(callers, func(c Caller) int64 { return c.RoleID })
+	return q.WithArgs(formatArray(statementIDs), formatArray(roleIDs))
 }
 
-func (s *Statements) addKnownCalls(ids []int64, uncountedIDs map[int64]bool, answer []byte) error {
-	var known struct {
-		Calls           []*int64 `json:"known_calls"`
-		NewUncountedIDs []int64  `json:"uncounted"`
+// addCalls completes the answer of the server with what dbbot knows about the statements.
+func (s *Statements) addCalls(known []Caller, knownKinds map[int64]StatementKind, answer []byte) error {
+	var sent struct {
+		KnownCalls []*int64                `json:"known_calls"`
+		NewCalls   [][3]int64              `json:"calls"` // statement, role and calls
+		NewRoles   map[int64]string        `json:"roles"`
+		NewKinds   map[int64]StatementKind `json:"kinds"`
 	}
-	if err := json.Unmarshal(answer, &known); err != nil {
+	if err := json.Unmarshal(answer, &sent); err != nil {
 		return err
 	}
-	if len(known.Calls) != len(ids) {
-		return fmt.Errorf("%d counts for %d statements", len(known.Calls), len(ids))
+	if len(sent.KnownCalls) != len(known) {
+		return fmt.Errorf("%d counts for %d statements", len(sent.KnownCalls), len(known))
 	}
 
-	if s.Calls == nil {
-		s.Calls = map[int64]int64{}
-	}
-	for i, calls := range known.Calls {
+	s.CallsByCaller = map[Caller]int64{}
+	for i, calls := range sent.KnownCalls {
 		if calls != nil {
-			s.Calls[ids[i]] = *calls
+			s.CallsByCaller[known[i]] = *calls
 		}
 	}
+	for _, row := range sent.NewCalls {
+		caller := Caller{StatementID: row[0], RoleID: row[1], Role: sent.NewRoles[row[1]]}
+		s.CallsByCaller[caller] = row[2]
+	}
 
-	s.UncountedIDs = map[int64]bool{}
-	for id := range s.Calls {
-		if uncountedIDs[id] || slices.Contains(known.NewUncountedIDs, id) {
-			s.UncountedIDs[id] = true
+	s.Calls = map[int64]int64{}
+	s.Kinds = map[int64]StatementKind{}
+	for caller, calls := range s.CallsByCaller {
+		id := caller.StatementID
+		s.Calls[id] += calls
+		if kind := cmp.Or(knownKinds[id], sent.NewKinds[id]); kind != ApplicationStatement {
+			s.Kinds[id] = kind
 		}
 	}
 	return nil

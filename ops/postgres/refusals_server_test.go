@@ -3,6 +3,7 @@ package postgres_test
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/checks"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
@@ -172,6 +174,35 @@ func TestStatusSeesSessionsThatStayInAbortedTransactions(t *testing.T) {
 		finding := checks.CheckFailures(status.Failures, status.Thresholds)
 		if finding.Severity != ops.Critical || !strings.Contains(finding.Fix.String(), "aborted transaction") {
 			t.Errorf("finding = %+v, want a critical one about the aborted transaction", finding)
+		}
+	})
+}
+
+func TestSuccessesAreCountedByRoleAndWithoutJobQueues(t *testing.T) {
+	testkit.SkipIfShort(t)
+	pgtest.ForEachVersion(t, func(t *testing.T, server *privateserver.Cluster) {
+		app := newRouteApp(t, server, routeIncident{})
+		owner := clustertest.QueryText(t, app.ownerURL, "SELECT current_user")
+		clustertest.Exec(t, server.URL(app.database), "CREATE SCHEMA pgboss AUTHORIZATION "+owner)
+		clustertest.Exec(t, app.ownerURL, "CREATE TABLE pgboss.job (id int)")
+		readRates := func() map[problem.Client]float64 {
+			app.minutes.Add(1)
+			return app.meter.ReadStatusForAlarms(t.Context(), "orders").Failures.Successes.RatesByClient
+		}
+		readRates()
+
+		const shared = "SELECT id FROM members"
+		want := map[problem.Client]float64{
+			{Role: clustertest.QueryText(t, app.appURL, "SELECT current_user")}: 2,
+			{Role: owner}:    1,
+			problem.JobQueue: 3,
+		}
+		for range 2 { // the second time, dbbot knows the statements
+			clustertest.Exec(t, app.appURL, shared, shared, shared+" LIMIT 1 FOR UPDATE skip  locked")
+			clustertest.Exec(t, app.ownerURL, shared, "DELETE FROM pgboss.job", `SELECT id FROM "pgboss"."job"`)
+			if got := readRates(); !maps.Equal(got, want) {
+				t.Errorf("got %v, want %v", got, want)
+			}
 		}
 	})
 }

@@ -262,13 +262,15 @@ type Statements struct {
 	CallsByRole map[string]int64 `json:"callers"`
 	EverSlow    []Statement      `json:"slow"` // at least one call was slow
 
-	Calls    map[int64]int64    `json:"calls"`    // by id: the successes of the most frequent statements
+	Calls    map[int64]int64    `json:"-"`        // by id: the successes of the most frequent statements
 	Attempts []StatementAttempt `json:"attempts"` // read before Calls
 	ReadAt   time.Time          `json:"at"`       // after Calls, by the server's clock
 
-	Refusals     []Refusal      `json:"refusals"` // of the last two minutes, the newest first
-	IsTracked    bool           `json:"tracked"`  // the server's settings let pg_stat_statements count
-	UncountedIDs map[int64]bool `json:"-"`        // those of Calls that are dbbot's own, pings, BEGIN and the like
+	Refusals  []Refusal `json:"refusals"` // of the last two minutes, the newest first
+	IsTracked bool      `json:"tracked"`  // the server's settings let pg_stat_statements count
+
+	CallsByCaller map[Caller]int64        `json:"-"` // divides Calls by role
+	Kinds         map[int64]StatementKind `json:"-"` // by id, for those of Calls that are not the application's own
 
 	// Reader.AddSlowStatements fills these in.
 	Slow       []Statement  `json:"-"` // with their calls in SlowPeriod, the slowest first

@@ -1,28 +1,30 @@
 package postgres
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
 	"github.com/dbbot/dbbot/ops/problem"
 )
 
-// usesDataSQL is the condition for statements in pg_stat_statements that name a table, or call a function that may use
-// one. Pings such as SELECT 1 and SELECT now() do neither. The search for a function is slow, so it has a limit.
-const usesDataSQL = `(query ~* '\m(from|into|update|call)\M'
-    OR left(query, 300) ~* '\m(?!(now|version|cast|select|set_config)\M|current_|pg_)\w+"?[(]')`
-
-// maxUsualPeriods is the number of periods whose median is the usual rate. So a short batch does not change it.
-const maxUsualPeriods = 15
+const (
+	// maxUsualPeriods is the number of periods whose median is the usual rate. So a short batch does not change it.
+	maxUsualPeriods = 15
+	// maxKeptPeriods is about an hour. Their median tells lasting traffic from a longer batch.
+	maxKeptPeriods = 60
+)
 
 // successHistory adds up the successes of the application's statements in periods of about a minute.
 type successHistory struct {
-	periodStart time.Time
-	periodCount int64
+	periodStart  time.Time
+	periodCounts map[problem.Client]int64
 
-	usualRates []float64 // of the last periods without a fall
-	fall       *successFall
-	latest     problem.Successes
+	usualRates      []float64 // of the last periods without a fall
+	lastNormalStart time.Time // of the last period with at least half of the lasting rate
+	fall            *successFall
+	clients         clientHistory
+	latest          problem.Successes
 }
 
 // successFall begins with a period that has far fewer successes than usual.
@@ -32,96 +34,145 @@ type successFall struct {
 	steadyPeriods int // with successes, in a row
 }
 
+// stoppedTraffic is the sum of regular statements that no longer succeed.
+type stoppedTraffic struct {
+	usualRate  float64
+	usualUntil time.Time
+}
+
+// stoppedTrafficFinder returns what was usual at a moment, and has stopped since.
+type stoppedTrafficFinder func(moment time.Time) stoppedTraffic
+
 // record takes two reads that follow each other.
-func (sh *successHistory) record(previous, current timedValue[Statements]) {
-	count, isKnown := countSuccesses(previous, current)
+func (sh *successHistory) record(previous, current timedValue[Statements], findStopped stoppedTrafficFinder) {
+	counts, isKnown := countSuccesses(previous, current)
 	if !isKnown {
-		sh.periodStart = current.readAt
-		sh.periodCount = 0
+		sh.beginPeriod(current.readAt)
 		return
 	}
 
-	sh.periodCount += count
+	for client, count := range counts {
+		sh.periodCounts[client] += count
+	}
 	if current.readAt.Sub(sh.periodStart) >= minFailingPeriod {
-		sh.endPeriod(current.readAt)
+		sh.endPeriod(current.readAt, findStopped)
+		sh.beginPeriod(current.readAt)
 	}
 }
 
-func countSuccesses(previous, current timedValue[Statements]) (count int64, isKnown bool) {
-	before := previous.value
-	now := current.value
-	isComplete := before.IsTracked && now.IsTracked && now.Hidden == 0
-	if !isComplete || !now.ResetAt.Equal(before.ResetAt) || current.readAt.Sub(previous.readAt) > maxCounterPeriod {
-		return 0, false
-	}
-
-	for id, calls := range now.Calls {
-		earlierCalls, wasListed := before.Calls[id]
-		switch {
-		case now.UncountedIDs[id]:
-		case calls < earlierCalls: // its counter has started again
-			count += calls
-		case wasListed || len(before.Calls) < maxCountedStatements:
-			count += calls - earlierCalls
-		}
-	}
-	return count, true
+func (sh *successHistory) beginPeriod(now time.Time) {
+	sh.periodStart = now
+	sh.periodCounts = map[problem.Client]int64{}
 }
 
-func (sh *successHistory) endPeriod(now time.Time) {
-	rate := float64(sh.periodCount) / now.Sub(sh.periodStart).Minutes()
-	sh.trackFall(rate, now)
+func (sh *successHistory) endPeriod(now time.Time, findStopped stoppedTrafficFinder) {
+	period := sh.measurePeriod(now)
+	rate := period.applicationRate
+	sh.trackFall(period, findStopped)
 
+	earlier := sh.latest
 	sh.latest = problem.Successes{
 		At:            now,
 		Rate:          rate,
-		UsualRate:     sh.findUsualRate(),
-		LastSuccessBy: sh.latest.LastSuccessBy,
+		UsualRate:     findUsualRate(sh.usualRates),
+		LastSuccessBy: earlier.LastSuccessBy,
+		QueueRate:     period.rates[problem.JobQueue],
+		RatesByClient: period.rates,
 	}
 	if rate > 0 {
 		sh.latest.LastSuccessBy = now
 	}
 
+	sh.clients.add(period)
+	sh.latest = sh.latest.AddStoppedClients(slices.Concat(earlier.StoppedClients, sh.clients.listStopped()))
+
 	switch {
 	case sh.fall == nil:
-		sh.usualRates = append(sh.usualRates, rate)
-		sh.usualRates = sh.usualRates[max(len(sh.usualRates)-maxUsualPeriods, 0):]
+		sh.usualRates = keepLast(append(sh.usualRates, rate), maxKeptPeriods)
 	case sh.fall.missingCount >= minMissingCalls:
 		sh.latest.UsualUntil = sh.fall.usualUntil
 	}
+}
 
-	sh.periodStart = now
-	sh.periodCount = 0
+// successPeriod has the successes a minute.
+type successPeriod struct {
+	start, end      time.Time
+	applicationRate float64                    // of all clients but the job queue
+	rates           map[problem.Client]float64 // only those above zero
+}
+
+func (sp successPeriod) countMinutes() float64 { return sp.end.Sub(sp.start).Minutes() }
+
+func (sh *successHistory) measurePeriod(now time.Time) successPeriod {
+	period := successPeriod{start: sh.periodStart, end: now, rates: map[problem.Client]float64{}}
+	var applicationCount int64
+	for client, count := range sh.periodCounts {
+		if count > 0 {
+			period.rates[client] = float64(count) / period.countMinutes()
+		}
+		if client != problem.JobQueue {
+			applicationCount += count
+		}
+	}
+
+	period.applicationRate = float64(applicationCount) / period.countMinutes()
+	return period
 }
 
 // trackFall begins, continues or ends a fall.
-func (sh *successHistory) trackFall(rate float64, now time.Time) {
-	usualRate := sh.findUsualRate()
-	if rate >= problem.MaxFallenShare*usualRate {
+func (sh *successHistory) trackFall(period successPeriod, findStopped stoppedTrafficFinder) {
+	usualUntil, hasFallen := sh.judgePeriod(period, findStopped)
+	if !hasFallen {
 		sh.fall = nil
 		return
 	}
 
-	if sh.fall == nil {
-		sh.fall = &successFall{usualUntil: sh.periodStart}
-	}
-	sh.fall.missingCount += (usualRate - rate) * now.Sub(sh.periodStart).Minutes()
+	rate := period.applicationRate
+	sh.fall = cmp.Or(sh.fall, &successFall{usualUntil: usualUntil})
+	sh.fall.missingCount += (findUsualRate(sh.usualRates) - rate) * period.countMinutes()
 	sh.fall.steadyPeriods++
 	if rate == 0 {
 		sh.fall.steadyPeriods = 0
 	}
 
-	if sh.fall.steadyPeriods >= maxUsualPeriods && now.Sub(sh.fall.usualUntil) >= problem.MinNewLevelAge {
+	if sh.fall.steadyPeriods >= maxUsualPeriods && period.end.Sub(sh.fall.usualUntil) >= problem.MinNewLevelAge {
 		sh.fall = nil
 		sh.usualRates = []float64{rate}
 	}
 }
 
+// judgePeriod reports whether a period has far fewer successes than usual. Background work with the application's role
+// may go on in an outage. So half of the rate is a fall too, if regular statements have stopped instead of becoming rarer.
+func (sh *successHistory) judgePeriod(
+	period successPeriod, findStopped stoppedTrafficFinder,
+) (usualUntil time.Time, hasFallen bool) {
+	rate := period.applicationRate
+	if rate < problem.MaxFallenShare*findUsualRate(sh.usualRates) {
+		return period.start, true
+	}
+
+	lastingRate := findLastingRate(sh.usualRates)
+	if rate >= problem.MinRecoveredShare*lastingRate {
+		sh.lastNormalStart = period.start
+		return time.Time{}, false
+	}
+
+	stopped := findStopped(sh.lastNormalStart)
+	return stopped.usualUntil, stopped.usualRate >= (lastingRate-rate)/2
+}
+
 // findUsualRate returns 0 if there is no earlier period.
-func (sh *successHistory) findUsualRate() float64 {
-	if len(sh.usualRates) == 0 {
+func findUsualRate(rates []float64) float64 { return findMedian(keepLast(rates, maxUsualPeriods)) }
+
+// findLastingRate is the usual rate without work that has begun in the last half hour.
+func findLastingRate(rates []float64) float64 { return min(findUsualRate(rates), findMedian(rates)) }
+
+func findMedian(rates []float64) float64 {
+	if len(rates) == 0 {
 		return 0
 	}
-	sorted := slices.Sorted(slices.Values(sh.usualRates))
+	sorted := slices.Sorted(slices.Values(rates))
 	return sorted[(len(sorted)-1)/2]
 }
+
+func keepLast[T any](values []T, count int) []T { return values[max(len(values)-count, 0):] }

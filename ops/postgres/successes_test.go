@@ -1,6 +1,7 @@
 package postgres_test
 
 import (
+	"reflect"
 	"slices"
 	"testing"
 	"time"
@@ -30,10 +31,14 @@ func findSuccesses(callsByMinute []int64, change func(*postgres.Statements)) pro
 		}
 
 		status.Statements.Value = postgres.Statements{
-			Calls:        map[int64]int64{routeID: total, pingID: int64(60 * minute)},
-			UncountedIDs: map[int64]bool{pingID: true},
-			IsTracked:    true,
-			ResetAt:      resetAt,
+			Calls: map[int64]int64{routeID: total, pingID: int64(60 * minute)},
+			CallsByCaller: map[postgres.Caller]int64{
+				{StatementID: routeID}: total,
+				{StatementID: pingID}:  int64(60 * minute),
+			},
+			Kinds:     map[int64]postgres.StatementKind{pingID: postgres.UncountedStatement},
+			IsTracked: true,
+			ResetAt:   resetAt,
 		}
 		change(&status.Statements.Value)
 		fillChanges(&status, now)
@@ -60,7 +65,7 @@ func TestSuccessesAreComparedWithTheUsualRate(t *testing.T) {
 		{"a reset during a stop", append(after(0, 1), statisticsReset, 0), 0, 240, 3},
 		{"a reset under traffic", after(statisticsReset, 1), 240, 240, 0},
 		{"a recovery", append(after(0, 600), 200), 200, 240, 0},
-		{"only a queue goes on", after(30, 30), 30, 240, 3},
+		{"only a trickle goes on", after(30, 30), 30, 240, 3},
 		{"that becomes usual", after(30, 61), 30, 30, 0},
 		{"the end of a short batch", append(after(9000, 2), 240), 240, 240, 0},
 		{"a pause in little traffic", []int64{2, 2, 2, 0, 0}, 0, 2, 0},
@@ -84,7 +89,7 @@ func TestSuccessesAreUnknownWithoutAllStatements(t *testing.T) {
 		"hidden":      func(s *postgres.Statements) { s.Hidden = 1 },
 		"not tracked": func(s *postgres.Statements) { s.IsTracked = false },
 	} {
-		if got := findSuccesses([]int64{240, 240, 0}, change); got != (problem.Successes{}) {
+		if got := findSuccesses([]int64{240, 240, 0}, change); !reflect.DeepEqual(got, problem.Successes{}) {
 			t.Errorf("%s: got %+v, want the zero value", name, got)
 		}
 	}

@@ -59,6 +59,7 @@ var sqlByVersion = map[string][]struct {
 	"session of dbbot":   {{14, ownSessionSQL}},
 
 	"statement uses data":       {{14, usesDataSQL}},
+	"statement of a job queue":  {{14, ownership.IsQueueStatementSQL()}},
 	"session reports query ids": {{14, reportsQueryIDsSQL}},
 
 	"older collation": { // PostgreSQL 15 stores the collation version of a database

@@ -6,6 +6,8 @@ import "time"
 const (
 	// MaxFallenShare is the part of the usual successes below which they have fallen.
 	MaxFallenShare = 0.2
+	// MinRecoveredShare is the part of its usual successes with which something that had stopped works again.
+	MinRecoveredShare = 0.5
 	// MinNewLevelAge is how long after a fall a lower, but steady rate becomes the usual one.
 	MinNewLevelAge = time.Hour
 	// maxSuccessesAge is how long a rate counts as the present one.
@@ -16,10 +18,14 @@ const (
 // looks like an outage. The zero value means that dbbot does not know.
 type Successes struct {
 	At            time.Time // the end of the latest period, which lasts about a minute
-	Rate          float64   // a minute, in that period
+	Rate          float64   // a minute, in that period, without the job queue
 	UsualRate     float64   // a minute, before it
 	UsualUntil    time.Time `json:",omitzero"` // zero unless the rate has fallen
 	LastSuccessBy time.Time `json:",omitzero"` // the end of the last period with a success
+
+	QueueRate      float64            `json:",omitempty"`
+	StoppedClients []StoppedClient    `json:",omitempty"`
+	RatesByClient  map[Client]float64 `json:"-"` // in the latest period; a stored map is never changed
 }
 
 // HasFallen reports whether no or hardly any statements succeed, compared with before.
@@ -36,7 +42,13 @@ func (s Successes) Continue(stored Successes) Successes {
 		return stored
 	}
 
-	hasRecovered := s.Rate >= MaxFallenShare*stored.UsualRate
+	s = s.AddStoppedClients(stored.StoppedClients)
+
+	recoveredShare := MaxFallenShare
+	if stored.Rate >= MaxFallenShare*stored.UsualRate { // only a part of the statements has stopped
+		recoveredShare = MinRecoveredShare
+	}
+	hasRecovered := s.Rate >= recoveredShare*stored.UsualRate
 	isNewLevel := s.UsualRate > 0 && s.At.Sub(stored.UsualUntil) >= MinNewLevelAge
 	if s.HasFallen() || !stored.HasFallen() || hasRecovered || isNewLevel {
 		return s

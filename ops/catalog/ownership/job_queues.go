@@ -32,6 +32,13 @@ func JobQueueSchemaNamesSQL() string {
 	return strings.Join(names, ", ")
 }
 
+// IsQueueStatementSQL is the condition that the column query has a statement of a queue. Queues in other schemas are
+// known by SKIP LOCKED, with which their workers fetch jobs.
+func IsQueueStatementSQL() string {
+	names := ops.Map(queueSchemas, func(q queueSchema) string { return q.name })
+	return `query ~* '\m(` + strings.Join(names, "|") + `)"?[.]|\mskip\s+locked\M'`
+}
+
 // FindJobQueueVersionTable takes a schema of JobQueueSchemaNamesSQL, and returns the table that all versions of its
 // library have, with the schema. It returns false for another schema.
 func FindJobQueueVersionTable(schema string) (table string, isFound bool) {

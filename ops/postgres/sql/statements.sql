@@ -3,8 +3,8 @@
 -- texts costs many times more than the numbers. So the texts are read only if a listed statement is not in $2, the ids with
 -- known texts. The texts are normalized by the extension, and dbbot redacts them again.
 -- "calls" and "attempts" show which statements no longer succeed. "at" must be read after them.
--- "known_calls" has the calls of the ids in $4, in their order, and "calls" has only the others.
--- "uncounted" has those of the others that are no work of the application. Only new ids need their texts for that.
+-- "known_calls" has the calls of the ids in $4 by the roles in $5, in their order, and "calls" has only the others.
+-- "kinds" has those of the others that are no work of the application, or a job queue's. Only new ids need their texts.
 -- "refusals" are last statements without an id, which PostgreSQL has refused before it planned them.
 -- The planner expects a few rows here, and would join thousands in nested loops. It cannot do that with FULL JOIN.
 WITH recorded AS MATERIALIZED (
@@ -29,11 +29,13 @@ slow AS MATERIALIZED (
   SELECT id, calls, spent, longest FROM statement
   WHERE id IS NOT NULL AND longest >= 0.1 ORDER BY longest DESC LIMIT 200),
 frequent AS MATERIALIZED (
-  SELECT id, calls, place FROM (
-    SELECT id, direct_calls AS calls FROM statement
-    WHERE id IS NOT NULL AND direct_calls IS NOT NULL AND current_setting('pg_stat_statements.track') <> 'none'
-    ORDER BY 2 DESC, 1 LIMIT 1000) listed
-  FULL JOIN unnest($4::bigint[]) WITH ORDINALITY known (id, place) USING (id))
+  SELECT id, role_id, calls, place FROM (
+    SELECT queryid AS id, userid::bigint AS role_id, calls FROM recorded
+    WHERE toplevel AND (queryid IN (
+      SELECT id FROM statement
+      WHERE id IS NOT NULL AND direct_calls IS NOT NULL AND current_setting('pg_stat_statements.track') <> 'none'
+      ORDER BY direct_calls DESC, id LIMIT 1000)) IS TRUE) listed
+  FULL JOIN unnest($4::bigint[], $5::bigint[]) WITH ORDINALITY known (id, role_id, place) USING (id, role_id))
 SELECT json_build_object(
   'since', extract(epoch FROM clock_timestamp() - stats_reset), 'reset', stats_reset,
   'spent', (SELECT coalesce(sum(spent), 0) FROM statement),
@@ -59,11 +61,15 @@ SELECT json_build_object(
       AND query ~* '^(\s|/[*].*[*]/|-{2}.*\n)*(select|insert|update|delete|with)\M'
     GROUP BY 1 ORDER BY 2 DESC LIMIT 5) r),
   'tracked', current_setting('pg_stat_statements.track') <> 'none' AND current_setting('compute_query_id') <> 'off',
-  'uncounted', CASE WHEN EXISTS (SELECT FROM frequent WHERE place IS NULL) THEN (
-    SELECT json_agg(DISTINCT queryid) FROM {{schema of pg_stat_statements}}.pg_stat_statements
-    WHERE CASE WHEN queryid IN (SELECT id FROM frequent WHERE place IS NULL)
-      THEN {{statement of dbbot}} OR NOT {{statement uses data}} END) END,
-  'calls', (SELECT json_object_agg(id, calls) FROM frequent WHERE place IS NULL),
+  'kinds', CASE WHEN EXISTS (SELECT FROM frequent WHERE place IS NULL) THEN (
+    SELECT json_strip_nulls(json_object_agg(queryid, CASE
+      WHEN {{statement of dbbot}} OR NOT {{statement uses data}} THEN 'uncounted'
+      WHEN {{statement of a job queue}} THEN 'queue' END))
+    FROM {{schema of pg_stat_statements}}.pg_stat_statements
+    WHERE (queryid IN (SELECT id FROM frequent WHERE place IS NULL)) IS TRUE) END,
+  'calls', (SELECT json_agg(json_build_array(id, role_id, calls)) FROM frequent WHERE place IS NULL),
+  'roles', (SELECT json_object_agg(role_id, pg_get_userbyid(role_id::oid))
+    FROM (SELECT DISTINCT role_id FROM frequent WHERE place IS NULL) r),
   'known_calls', (SELECT array_agg(calls ORDER BY place) FROM frequent WHERE place IS NOT NULL),
   'at', clock_timestamp(),
   'own', (SELECT json_agg(DISTINCT id) FROM text WHERE own),
