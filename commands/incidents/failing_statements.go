@@ -155,5 +155,6 @@ func addFailure(observation problem.Problem, s postgres.Status) problem.Problem 
 	}
 
 	observation.Failure = failure
+	observation.Traffic = &traffic
 	return observation
 }

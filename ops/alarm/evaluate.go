@@ -171,6 +171,8 @@ func (e *evaluator) updateAlarm(open *openAlarm, observation problem.Problem) {
 	if observation.Confirms(open.Problem) {
 		if open.GoodSince != nil {
 			e.markIncidentChanged(open.incident.ID) // the message says that the problem has disappeared
+		} else {
+			observation = observation.KeepSeverity(open.Problem)
 		}
 		e.showNewSeverity(open, observation)
 		observation.Since = open.Since

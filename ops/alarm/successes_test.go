@@ -1,9 +1,11 @@
 package alarm
 
 import (
+	"encoding/json"
 	"testing"
 	"time"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/problem"
 )
 
@@ -37,6 +39,21 @@ func TestStoredFallOfSuccessesOutlastsRestart(t *testing.T) {
 	}
 }
 
+func TestSuccessesOfAnOlderVersionAreContinued(t *testing.T) {
+	const stored = `{"Successes":{"shop":{"At":"2026-11-22T14:10:00Z","Rate":0,"UsualRate":240,
+		"UsualUntil":"2026-11-22T14:05:00Z","LastSuccessBy":"2026-11-22T14:05:00Z"}}}`
+	var state State
+	if err := json.Unmarshal([]byte(stored), &state); err != nil {
+		t.Fatal(err)
+	}
+
+	old := state.Successes["shop"]
+	got := problem.Successes{At: old.At.Add(time.Minute), QueueRate: 90}.Continue(old)
+	if !got.HasFallen() || got.UsualRate != 240 || len(got.StoppedClients) > 0 {
+		t.Errorf("got %+v, want the stored fall", got)
+	}
+}
+
 func TestSuspectedFailureIsAnnouncedAndItsConfirmationShown(t *testing.T) {
 	confirmed := withProblem("shop", problem.StatementsFailing)
 	suspected := confirmed
@@ -53,6 +70,38 @@ func TestSuspectedFailureIsAnnouncedAndItsConfirmationShown(t *testing.T) {
 
 		if got := test.evaluate(confirmed); got != want {
 			t.Errorf("acknowledged: %t: updates = %s, want %s", isAcknowledged, got, want)
+		}
+	}
+}
+
+func TestOpenAlarmBecomesMilderOnlyWithEvidence(t *testing.T) {
+	fail := func(variant string, calls int64) problem.Problem {
+		p := withProblem("shop", problem.StatementsFailing)
+		p.Variant = variant
+		p.Summary = "the summary of " + variant
+		p.Failure = &problem.Failure{Statements: []problem.FailingStatement{{ID: 7, Calls: calls}}}
+		p.Traffic = &problem.Traffic{CallsByID: map[int64]int64{7: calls}}
+		return p
+	}
+	readOnly := withProblem("shop", problem.StatementsFailing)
+
+	for _, tt := range []struct {
+		name        string
+		first, then problem.Problem
+		want        ops.Severity
+	}{
+		{"no refusal is seen", fail("", 100), fail(problem.SuspectedVariant, 100), ops.Critical},
+		{"the statement succeeds", fail("", 100), fail(problem.SuspectedVariant, 160), ops.Warning},
+		{"the server accepts writes again", readOnly, fail(problem.SuspectedVariant, 100), ops.Warning},
+	} {
+		test := newAlarmTest()
+		for _, observation := range []problem.Problem{tt.first, tt.then, tt.then} {
+			test.evaluate(observation)
+		}
+
+		got := test.state.ListProblems("shop")[0]
+		if got.Severity() != tt.want || (got.Summary == tt.first.Summary) != (tt.want == ops.Critical) {
+			t.Errorf("%s: got %s, %q; want %s with its words", tt.name, got.Severity(), got.Summary, tt.want)
 		}
 	}
 }

@@ -15,7 +15,7 @@ func Recheck(known, results []Problem) (open []Problem) {
 			open = append(open, p)
 		case result.Confirms(p):
 			result.Since = p.Since
-			open = append(open, result)
+			open = append(open, result.KeepSeverity(p))
 		default:
 			if _, hasRecovered := result.JudgeRecovery(p); !hasRecovered {
 				open = append(open, p)
