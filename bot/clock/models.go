@@ -3,12 +3,14 @@ package clock
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/release"
 )
 
 func (t *tick) newModelTask(target ops.Target) Task {
@@ -23,9 +25,15 @@ func (t *tick) newModelTask(target ops.Target) Task {
 	}
 }
 
-// announceMissingMigrations posts once if merged models need something that no migration creates.
+// announceMissingMigrations posts once if merged models need something that no migration creates. It stores that for
+// answers.
 func (s *Scheduler) announceMissingMigrations(ctx context.Context, state StateDB, target ops.Target) error {
 	notice, err := s.Releases.CheckMergedModels(ctx, target)
+	if err == nil && notice.Gap != nil {
+		err = release.ModelGaps.Update(ctx, state, target.Database, func(gap *release.ModelGap, _ time.Time) {
+			*gap = *notice.Gap
+		})
+	}
 	if err != nil || notice.Record.Event == "" {
 		return err
 	}

@@ -35,6 +35,11 @@ type Database struct {
 
 func (d Database) HasMigrations() bool { return d.Migrations.Tool != "" }
 
+// HasMergedModels reports whether dbbot compares the models on a branch with the migrations.
+func (d Database) HasMergedModels() bool {
+	return d.Migrations.Tool == migrate.Prisma && d.Migrations.Repository != nil
+}
+
 // DescribeCheckInterval returns "every minute" or "every 10 s".
 func (d Database) DescribeCheckInterval() string {
 	if d.CheckInterval == 0 || d.CheckInterval == time.Minute {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
@@ -19,8 +20,21 @@ import (
 // ModelCheck adds the words to release.ModelCheck.
 type ModelCheck release.ModelCheck
 
-// MissingMigrationFix is the advice for ModelCheck.Missing.
-const MissingMigrationFix = "Create the migration with prisma migrate dev, or write it by hand."
+// The advice for ModelCheck.Missing, and its consequences.
+const (
+	MissingMigrationFix  = "Create the migration with prisma migrate dev, or write it by hand."
+	ReleasedModelsEffect = "This code is already released, so queries that use it fail. No release waits for it."
+	UnheldModelsEffect   = "No release waits for dbbot, so queries of this code fail when it is live."
+)
+
+// FormatMissingTitle names the first of at least one missing table or column.
+func FormatMissingTitle(database string, missing []string) string {
+	title := answer.ShortName(database) + " lacks a migration for " + answer.ShortName(missing[0])
+	if len(missing) > 1 {
+		return fmt.Sprintf("%s and %d more", title, len(missing)-1)
+	}
+	return title
+}
 
 // AddsColumns is also true if a model only begins to name its schema.
 func (m ModelCheck) AddsColumns() bool { return len(m.ListAdded("")) > 0 }

@@ -108,7 +108,7 @@ func describeFacts(p problem.Problem) answer.Text {
 func FormatSummary(p problem.Problem) string {
 	sentence := strings.TrimSuffix(p.Summary, ".") + "."
 	isError := p.Task.Name != "" || p.Kind == problem.LoginRefused
-	mayBeginWithFile := p.Kind == problem.ReleaseHeld
+	mayBeginWithFile := p.Kind == problem.ReleaseHeld || p.Kind == problem.MigrationMissing
 	if isError || mayBeginWithFile || strings.HasPrefix(p.Summary, p.Database+" ") {
 		return sentence
 	}

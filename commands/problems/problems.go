@@ -27,7 +27,7 @@ type Tools struct {
 	Databases map[string]command.Database // by name
 	Migrator  migrations.Migrator
 
-	// These are needed only for databases with release gates.
+	// These are needed only for databases with release gates or models.
 	TaskRecords task.Store
 	Requests    requests.RequestReader
 }
@@ -42,7 +42,8 @@ type Records struct {
 	alarms       alarm.State
 	failures     []approval.Request
 	heldReleases map[string]release.Queue // by database
-	Err          error                    // why a part is missing
+	modelGaps    map[string]release.ModelGap
+	Err          error // why a part is missing
 
 	// LastRequestAt is when a request was last made or ended, by this machine's clock.
 	// An older reading may be outdated.
@@ -52,7 +53,7 @@ type Records struct {
 // recordsTimeout limits the wait for the state database, because every answer is useful without it.
 const recordsTimeout = 8 * time.Second
 
-// ReadRecords needs up to three parallel queries for any number of databases, and one more for each held one.
+// ReadRecords needs up to four parallel queries for any number of databases, and one more for each held one.
 func (t Tools) ReadRecords(ctx context.Context, targets ...ops.Target) (r Records) {
 	if t.Alarms == nil || t.Failures == nil {
 		return r
@@ -64,7 +65,7 @@ func (t Tools) ReadRecords(ctx context.Context, targets ...ops.Target) (r Record
 	paths := []string{
 		command.BackupNowInfo.Path, command.MigrateUpInfo.Path, command.MigrateDownInfo.Path, command.MigrateGotoInfo.Path,
 	}
-	var alarmsErr, failuresErr, releasesErr error
+	var alarmsErr, failuresErr, releasesErr, modelsErr error
 	ops.RunParallel(
 		func() {
 			r.alarms, alarmsErr = t.Alarms.ReadAlarmState(ctx)
@@ -73,9 +74,10 @@ func (t Tools) ReadRecords(ctx context.Context, targets ...ops.Target) (r Record
 			}
 		},
 		func() { r.heldReleases, releasesErr = t.readHeldReleases(ctx, names) },
+		func() { r.modelGaps, modelsErr = t.readModelGaps(ctx, names) },
 		func() { r.failures, failuresErr = t.Failures.ListLastFailures(ctx, names, paths) })
 
-	r.Err = cmp.Or(alarmsErr, failuresErr, releasesErr)
+	r.Err = cmp.Or(alarmsErr, failuresErr, releasesErr, modelsErr)
 	return r
 }
 
@@ -88,6 +90,11 @@ func (r Records) IsCurrent() bool {
 // FindProblem finds a problem that a background check has opened.
 func (r Records) FindProblem(database string, kind problem.Kind) (_ problem.Problem, isOpen bool) {
 	return r.alarms.FindProblem(database, kind)
+}
+
+// RecheckAlarms returns the problems that background checks have opened, as newer results show them.
+func (r Records) RecheckAlarms(now Reading) []problem.Problem {
+	return problem.Recheck(r.alarms.ListProblems(now.Target.Database), now.Results)
 }
 
 // FindSuccesses returns what the last check has stored about the successful statements of a database.
@@ -110,8 +117,7 @@ type Reading struct {
 
 // List returns the open problems, except those that a finding of the answer shows already.
 func (t Tools) List(ctx context.Context, records Records, now Reading) []problem.Problem {
-	stored := problem.Recheck(records.alarms.ListProblems(now.Target.Database), now.Results)
-	stored = slices.DeleteFunc(stored, now.isEndedByMigration)
+	stored := slices.DeleteFunc(records.RecheckAlarms(now), now.isEndedByMigration)
 	if now.IsDown { // that explains the others, and nobody can check them
 		stored = ops.Filter(stored, func(p problem.Problem) bool {
 			return p.Concerns(problem.Backups) && p.Kind != problem.TaskFailing
@@ -119,6 +125,7 @@ func (t Tools) List(ctx context.Context, records Records, now Reading) []problem
 	}
 
 	open := slices.Concat(
+		t.findMissingMigration(records, now),
 		t.findFailedBackup(records, now),
 		t.findFailedMigration(records, now),
 		t.findRejectedMigration(records, now),

@@ -24,6 +24,8 @@ type ModelNotice struct {
 	Record audit.Entry // to store after the messages
 
 	LastRecordSeq int64 // identifies the new message
+
+	Gap *release.ModelGap // for answers, also if it is no news; nil if the models were not compared
 }
 
 // CheckMergedModels compares the branch with its last commit whose models lacked nothing, so that later commits do not
@@ -63,6 +65,10 @@ func (t Tools) CheckMergedModels(ctx context.Context, target ops.Target) (notice
 	isReleased := wasReleased || len(models.Missing) > 0 && t.areModelsReleased(ctx, target, branch.Set)
 	if isReleased {
 		record.Outcome = releasedOutcome
+	}
+
+	if models.UncheckedReason == "" || len(models.Missing) > 0 {
+		notice.Gap = &release.ModelGap{Missing: models.Missing, IsReleased: isReleased}
 	}
 
 	if !isSameProblem || base != last.IdempotencyKey || isReleased != wasReleased {
@@ -165,8 +171,8 @@ func (t Tools) modelProblemView(
 
 	view := newNotice(target, ops.Critical, "A migration is missing for "+name, problem)
 	if isReleased {
-		const effect = "This code is already released, so queries that use it fail. No release waits for it."
-		view.AddParagraph(ops.NoSeverity, answer.NonEmptyLines(effect, migrations.MissingMigrationFix)...)
+		lines := answer.NonEmptyLines(migrations.ReleasedModelsEffect, migrations.MissingMigrationFix)
+		view.AddParagraph(ops.NoSeverity, lines...)
 		return view
 	}
 
@@ -186,7 +192,7 @@ func (t Tools) modelProblemView(
 		view.Buttons = append(view.Buttons, answer.Button{Name: accept.Name, Call: accept.Call})
 	}
 	if effects == nil {
-		effects = []string{"No release waits for dbbot, so queries of this code fail when it is live."}
+		effects = []string{migrations.UnheldModelsEffect}
 	}
 	view.AddParagraph(ops.NoSeverity, answer.NonEmptyLines(append(effects, migrations.MissingMigrationFix)...)...)
 	return view

@@ -20,6 +20,23 @@ var ReleaseUnmigrated = declare(Definition{
 	Question:        "migrate plan",
 })
 
+// UnreleasedVariant of MigrationMissing means that a gate keeps the code from going live.
+const UnreleasedVariant = "unreleased"
+
+// MigrationMissing is open while the merged models need something that no migration creates.
+var MigrationMissing = declare(Definition{
+	Kind:            "migration_missing",
+	Rank:            51,
+	Urgency:         Urgent,
+	IsDerived:       true,
+	MayFailRequests: true,
+	Variants:        map[string]Variant{UnreleasedVariant: {Severity: ops.Warning}},
+	Section:         ops.Topic{ID: "migrations", Title: "Migrations"},
+	Subjects:        []Subject{Migrations},
+	ErrorCodes:      []string{"42703", "42P01"},
+	Question:        "timeline",
+})
+
 var MigrationUnfinished = declare(Definition{
 	Kind:            "migration",
 	Rank:            130,

@@ -147,6 +147,14 @@ var problemRows = map[problem.Kind]problemRow{
 		cause:    inOrder(writeMigration("SELECT 1;"), rejectMigration),
 		repair:   requestMigration("approve"),
 	},
+	problem.MigrationMissing: {
+		pattern:  `needs \W?column goods.price`,
+		settings: []string{`migrations: {tool: prisma, dir: prisma/migrations, git: {url: "${REPOSITORY}", quiet: true}}`},
+		pasted:   "The column `goods.price` does not exist in the current database.",
+		prepare:  inOrder(writeModels("id BigInt @id"), createRepository),
+		cause:    inOrder((*world).runChecks, mergeModels("id BigInt @id\nprice Int")),
+		repair:   mergeModels("id BigInt @id"),
+	},
 	problem.ReleaseHeld: {
 		pattern:  "1 release waits for shop",
 		settings: []string{withRepository},

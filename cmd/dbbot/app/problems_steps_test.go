@@ -178,6 +178,22 @@ func createRepository(w *world) {
 	w.shop.Commit(w.t, "Add goods")
 }
 
+// writeModels gives the table goods a model with these fields.
+func writeModels(fields string) problemStep {
+	return func(w *world) {
+		const source = "datasource db {\nprovider = \"postgresql\"\n}\n"
+		w.shop.WriteFile(w.t, "../prisma/migrations/migration_lock.toml", `provider = "postgresql"`)
+		w.shop.WriteFile(w.t, "../prisma/schema.prisma", source+"model goods {\n"+fields+"\n}\n")
+	}
+}
+
+func mergeModels(fields string) problemStep {
+	return inOrder(writeModels(fields), func(w *world) {
+		w.shop.Commit(w.t, "Change the models")
+		w.runChecks()
+	})
+}
+
 func startHealthEndpoint(w *world) {
 	w.vars["HEALTH_URL"] = w.serve(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), http.StatusBadGateway)
 }

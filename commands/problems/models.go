@@ -1,0 +1,49 @@
+package problems
+
+import (
+	"context"
+	"slices"
+
+	"github.com/dbbot/dbbot/commands/migrations"
+	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/release"
+)
+
+// readModelGaps returns the gaps by their databases. It costs no query without Prisma.
+func (t Tools) readModelGaps(ctx context.Context, databases []string) (map[string]release.ModelGap, error) {
+	hasModels := slices.ContainsFunc(databases, func(name string) bool { return t.Databases[name].HasMergedModels() })
+	if !hasModels || t.TaskRecords == nil {
+		return map[string]release.ModelGap{}, nil
+	}
+	return release.ModelGaps.ReadAll(ctx, t.TaskRecords)
+}
+
+// findMissingMigration returns at most one problem. It is only a warning while a gate keeps the code from going live.
+func (t Tools) findMissingMigration(records Records, now Reading) []problem.Problem {
+	name := now.Target.Database
+	database := t.Databases[name]
+	gap := records.modelGaps[name]
+	if len(gap.Missing) == 0 || !database.HasMergedModels() || now.IsDown {
+		return nil
+	}
+
+	p := problem.Problem{
+		Database: name,
+		Kind:     problem.MigrationMissing,
+		Title:    migrations.FormatMissingTitle(name, gap.Missing),
+		Summary:  migrations.ModelCheck{Missing: gap.Missing}.DescribeProblem(),
+		Fix:      migrations.MissingMigrationFix,
+	}
+	switch {
+	case gap.IsReleased:
+		p.Consequence = migrations.ReleasedModelsEffect
+	case len(database.ReleaseGates) == 0:
+		p.Consequence = migrations.UnheldModelsEffect
+	case records.heldReleases[name].Cause.Hold == release.MissingMigration: // that problem says the same
+		return nil
+	default:
+		p.Variant = problem.UnreleasedVariant
+		p.Consequence = "A release of this code waits for the migration."
+	}
+	return []problem.Problem{p}
+}
