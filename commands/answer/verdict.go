@@ -68,6 +68,11 @@ func (v View) FirstAnswer() View {
 // Details returns the view without its short answer.
 func (v View) Details() View {
 	v.Severity = v.Verdict()
+	isInconclusive := v.IsInconclusive || (v.Short != nil && v.Short.IsInconclusive)
+	if isInconclusive && v.Severity == ops.OK {
+		v.Severity = ops.Unknown
+	}
+
 	v.Short, v.isDetails = nil, v.isDetails || v.Short != nil
 	return v
 }

@@ -28,6 +28,10 @@ type View struct {
 	Short           *View `json:",omitempty"`
 	TitleIsSentence bool  `json:",omitempty"` // the title says what is wrong, so Slack shows the severity only as a colour
 
+	// IsInconclusive marks a short answer that has found no problem, but cannot say that all is well. People see
+	// the mark of an unknown result. Scripts get OK, because a quiet night must not fail them.
+	IsInconclusive bool `json:",omitempty"`
+
 	// JSONTitle replaces the title for scripts, if it is not empty.
 	JSONTitle string `json:"-"`
 	// Forecast is, in a plan, the beginning of the title that only applies while its request is pending.

@@ -58,6 +58,39 @@ func (rq ReportQuestion) PutProblemsFirst(view answer.View, reports []Report, ow
 	return view
 }
 
+// PutCaveatFirst begins an answer with a caveat of the reports that may be an outage. A problem keeps the title.
+func PutCaveatFirst(view answer.View, reports []Report) answer.View {
+	caveat := FindCaveat(reports)
+	if !caveat.MayBeOutage {
+		return view
+	}
+
+	own := view
+	if view.Short != nil {
+		own = *view.Short
+	}
+	short := own
+	short.Parts = nil
+	if view.Verdict() >= ops.Warning {
+		short.Parts = slices.Clone(own.Parts)
+		caveat.MentionIn(&short)
+	} else {
+		short.Severity = ops.Unknown
+		short.TitleIsSentence = true
+		short.Lead = nil
+		short.Notification = nil
+		caveat.UseAsTitle(&short)
+		short.AddParagraph(ops.NoSeverity, answer.Text{answer.StrongSpan(own.Title)}, own.Lead)
+		short.Parts = append(short.Parts, own.Parts...)
+	}
+
+	if view.Short == nil { // the answer adds these to those of its short form
+		short.Buttons = ops.Filter(own.Buttons, func(b answer.Button) bool { return !b.Call.IsZero() })
+	}
+	view.Short = &short
+	return view
+}
+
 // matchShownProblems returns a function that reports whether an answer has a problem already.
 func (rq ReportQuestion) matchShownProblems(view answer.View, ownTopics []ops.Topic) func(Item) bool {
 	shownTopics := slices.Concat(ownTopics, view.ProblemTopics, view.FirstAnswer().ProblemTopics)

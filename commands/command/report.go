@@ -23,8 +23,8 @@ type Report struct {
 	IsNeutral bool   // the fact is neither good nor bad, so the report is not green without a problem
 	Problems  []Item // they decide the severity
 
-	// Caveat is a fact that replaces a title which says that all is well. It names its subject, and is no problem.
-	Caveat string
+	Caveat     Caveat
+	IsIncident bool // customers may be affected, so the short answer begins with it and has few figures
 
 	IsOptional bool // everything works without it, so its outage is only a warning
 
@@ -38,12 +38,35 @@ type Report struct {
 
 	// These fields are for an answer about several reports.
 	Lines         []answer.Text   // the default is the fact
+	IncidentLines []answer.Text   // replace Lines in the short answer if any report is an incident
 	OverviewLines []answer.Text   // follow Lines in the details
 	LineButtons   []answer.Button // follow Lines in the short answer
 	Cells         []answer.Text   // for ReportQuestion.Columns
 
 	serverName       string // set if the report has the problems that the databases of a server share
 	isDownWithServer bool
+}
+
+// Caveat is a fact that is no problem, but keeps an answer from saying that all is well. The zero value means none.
+type Caveat struct {
+	Title       string // names its subject
+	Advice      answer.Text
+	Buttons     []answer.Button
+	MayBeOutage bool // it is also shown beside a problem
+}
+
+// UseAsTitle makes the caveat the answer.
+func (c Caveat) UseAsTitle(short *answer.View) {
+	short.Title = c.Title
+	short.IsInconclusive = true
+	short.AddParagraph(ops.NoSeverity, c.Advice).Buttons = c.Buttons
+}
+
+// MentionIn adds the caveat to an answer whose title is about something else.
+func (c Caveat) MentionIn(short *answer.View) {
+	if c.MayBeOutage {
+		short.AddParagraph(ops.Unknown, Sentence(c.Title), c.Advice)
+	}
 }
 
 // AddFinding adds a section, and a problem if the finding is worse than OK. The caller may reword the problem that it returns.

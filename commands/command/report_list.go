@@ -39,6 +39,11 @@ func groupReports(reports []Report) reportGroups {
 	return reportGroups{troubled: troubled, others: slices.DeleteFunc(all, hasProblem), unread: unread, count: len(reports)}
 }
 
+// HasIncident reports whether one of the reports is an incident.
+func HasIncident(reports []Report) bool {
+	return slices.ContainsFunc(reports, func(r Report) bool { return r.IsIncident })
+}
+
 // hasNothingToShow reports whether the database was not read, and no problem is known from elsewhere, such as its backups.
 func (r Report) hasNothingToShow() bool { return r.isUnread() && r.Severity() == ops.Unknown }
 

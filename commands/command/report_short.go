@@ -52,10 +52,11 @@ func (rq ReportQuestion) answerAboutOne(r Report) *answer.View {
 	case len(problems) > 0:
 		short.Title, _ = problems[0].FormatTitle()
 		rq.addWorstProblem(short, problems[0])
+		r.Caveat.MentionIn(short)
 	case r.isUnread():
 		short.Title, short.Lead = r.shortName()+" was not read in time", r.Down.HintText()
-	case r.Caveat != "":
-		short.Title = r.Caveat
+	case r.Caveat.Title != "":
+		r.Caveat.UseAsTitle(short)
 	case len(unknown) == 0 && r.Short.Title != "":
 		short.Title = r.Short.Title
 	case r.Fact != "":

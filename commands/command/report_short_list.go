@@ -1,7 +1,6 @@
 package command
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -27,7 +26,11 @@ func (rq ReportQuestion) answerAboutAll(groups reportGroups) *answer.View {
 	if rq.IsChecklist {
 		rq.addChecklists(short, groups.troubled, listed)
 	} else {
-		rq.addDatabases(short, listed, maxItems)
+		rq.addDatabases(short, listed, maxItems, HasIncident(all))
+	}
+
+	if len(groups.troubled) > 0 {
+		FindCaveat(all).MentionIn(short)
 	}
 
 	short.AddParagraph(ops.Unknown, unknownLines(ops.Filter(listed, func(r Report) bool { return r.serverName == "" })...)...)
@@ -51,7 +54,7 @@ func (rq ReportQuestion) beginAnswerAboutAll(groups reportGroups) *answer.View {
 		short.Severity = max(short.Severity, r.Severity())
 	}
 
-	switch caveat := findCaveat(groups.others); {
+	switch caveat := FindCaveat(groups.others); {
 	case len(groups.troubled) > 0:
 		short.Title = describeWorstProblem(groups.troubled)
 		short.Notification = answer.Textf("%s: %v", groups.troubled[0].shortName(), groups.troubled[0].ListProblems()[0].Headline)
@@ -59,8 +62,10 @@ func (rq ReportQuestion) beginAnswerAboutAll(groups reportGroups) *answer.View {
 	case len(groups.others) == 0:
 		short.Title = "No database is read yet"
 		return short
-	case caveat != "":
-		short.Title = caveat
+	case caveat.Title != "":
+		caveat.UseAsTitle(short)
+		short.Notification = caveat.Advice
+		return short
 	case len(groups.unread) > 0:
 		short.Title = fmt.Sprintf("No problem found in %d of %d databases so far", len(groups.others), groups.count)
 	case short.Severity == ops.Unknown:
@@ -72,13 +77,19 @@ func (rq ReportQuestion) beginAnswerAboutAll(groups reportGroups) *answer.View {
 	return short
 }
 
-// findCaveat prefers a production database.
-func findCaveat(reports []Report) (caveat string) {
+// FindCaveat returns the most important caveat. Beside production, it ignores other environments, which often are idle.
+func FindCaveat(reports []Report) (caveat Caveat) {
+	if production := ops.Filter(reports, func(r Report) bool { return r.Target.IsProduction() }); len(production) > 0 {
+		reports = production
+	}
+
 	for _, r := range reports {
-		if r.Caveat != "" && r.Target.IsProduction() {
+		if r.Caveat.MayBeOutage {
 			return r.Caveat
 		}
-		caveat = cmp.Or(caveat, r.Caveat)
+		if caveat.Title == "" {
+			caveat = r.Caveat
+		}
 	}
 	return caveat
 }
@@ -118,18 +129,22 @@ func NameDatabases(names []string) string {
 func nameReports(reports []Report) string { return NameDatabases(ops.Map(reports, Report.shortName)) }
 
 // addDatabases shows each report below its name. At most maxItems of its problems have their advice and buttons. The worst
-// problem comes before all names if it belongs to a server, or continues the title.
-func (rq ReportQuestion) addDatabases(short *answer.View, reports []Report, maxItems int) {
+// problem comes before all names if it is an incident, belongs to a server, or continues the title.
+func (rq ReportQuestion) addDatabases(short *answer.View, reports []Report, maxItems int, isIncident bool) {
 	for i, r := range reports {
 		problems := r.ListProblems()
-		if i == 0 && len(problems) > 0 && (problems[0].TitleIsNeeded || r.serverName != "") {
+		if i == 0 && len(problems) > 0 && (r.IsIncident || problems[0].TitleIsNeeded || r.serverName != "") {
 			rq.addWorstProblem(short, problems[0])
 			problems = problems[1:]
 		}
-		if r.serverName != "" && len(problems) == 0 {
+		if len(problems) == 0 && (r.serverName != "" || (r.isDown() && len(r.factLines()) == 0)) {
 			continue
 		}
 
+		if isIncident && r.IncidentLines != nil {
+			r.Lines = r.IncidentLines
+			r.LineButtons = nil
+		}
 		short.AddParagraph(ops.NoSeverity, append([]answer.Text{r.Heading()}, r.factLines()...)...).Buttons = r.LineButtons
 		itemCount := min(len(problems), maxItems)
 		for _, p := range problems[:itemCount] {

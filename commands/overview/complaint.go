@@ -26,15 +26,23 @@ func answerComplaint(view answer.View, statuses []postgres.Status) answer.View {
 	rollbacks := databases.SummarizeRollbacks(statuses)
 	short.Parts = slices.Clone(short.Parts)
 	short.AddParagraph(ops.NoSeverity, rollbacks.Lines...)
-	if view.Verdict() == ops.OK {
-		short.Severity, short.Title, short.TitleIsSentence = ops.Unknown, "dbbot found no cause", true
+	hasNoCause := view.Verdict() == ops.OK
+	if hasNoCause {
+		short.Severity = ops.Unknown
+		short.TitleIsSentence = true
+		if !short.IsInconclusive {
+			short.Title = "dbbot found no cause"
+		}
 		if rollbacks.Worst.Database != "" {
 			short.Severity = ops.Warning
 			short.Title = fmt.Sprintf("%.0f%% of the transactions on %s are rolled back", rollbacks.WorstPercent, answer.ShortName(rollbacks.Worst.Database))
 		}
 		view.Severity, view.Lead = short.Severity, command.TitleSentence(&short)
-		advice := short.AddParagraph(ops.NoSeverity, answer.PlainText("Paste the error from your application's log, or see what has changed."))
-		advice.Buttons = []answer.Button{command.CallButton(command.TimelineInfo.Call())}
+	}
+	if hasNoCause && !short.IsInconclusive { // a caveat has its own advice
+		const advice = "Paste the error from your application's log, or see what has changed."
+		timeline := command.CallButton(command.TimelineInfo.Call())
+		short.AddParagraph(ops.NoSeverity, answer.PlainText(advice)).Buttons = []answer.Button{timeline}
 	}
 
 	view.Short = &short

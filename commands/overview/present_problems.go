@@ -127,7 +127,10 @@ func addProblems(
 	view answer.View, path string, asker command.Asker, reports []command.Report, ownTopics []ops.Topic,
 ) answer.View {
 	question := command.ReportQuestion{Path: path}
-	if asker.HasComplained || !asker.IsGuessed {
+	if asker.HasComplained {
+		return command.PutCaveatFirst(question.PutProblemsFirst(view, reports, ownTopics), reports)
+	}
+	if !asker.IsGuessed {
 		return question.PutProblemsFirst(view, reports, ownTopics)
 	}
 

@@ -58,7 +58,7 @@ func (t Tools) databaseStatusView(ctx context.Context, asker command.Asker, targ
 	r.Sections = append(r.Sections, redis.OverviewSection(""), dbbot.OverviewSection(""))
 	view := statusQuestion.ViewOfOne("", r)
 	addAppFailures(&view, asker, s)
-	view = t.noteUncheckedStatements(view, asker, s)
+	view = noteUncheckedFailures(view, s)
 	addServiceProblems(&view, redis, dbbot)
 	view.Parts = append(view.Parts, charts...)
 	return view
@@ -75,7 +75,12 @@ func (t Tools) statusOverview(ctx context.Context, asker command.Asker, targets 
 		func() { redis = t.Servers.ReportRedis(ctx) },
 		func() { dbbot = t.reportDbbot(ctx) })
 
-	view := statusQuestion.ViewOfSeveral("Status", ops.Map(statuses, DatabaseStatus.BuildReport))
+	question := statusQuestion
+	if slices.ContainsFunc(statuses, DatabaseStatus.lacksEvidenceOfHealth) {
+		question.OKTitle = "No problem found on {databases}"
+	}
+	reports := ops.Map(statuses, DatabaseStatus.BuildReport)
+	view := question.ViewOfSeveral("Status", reports)
 	if len(statuses) == 0 {
 		return view
 	}
@@ -83,11 +88,11 @@ func (t Tools) statusOverview(ctx context.Context, asker command.Asker, targets 
 	for _, service := range ops.Filter([]command.Report{redis, dbbot}, func(r command.Report) bool { return r.Severity() > ops.OK }) {
 		view.AddSection(service.OverviewSection(""))
 	}
-	if len(statuses) > 1 {
+	if len(statuses) > 1 && !command.HasIncident(reports) {
 		view.Short.Notes = append(view.Short.Notes, versionNotes(statuses)...)
 	}
 	addAppFailures(&view, asker, statuses...)
-	view = t.noteUncheckedStatements(view, asker, statuses...)
+	view = noteUncheckedFailures(view, statuses...)
 	addServiceProblems(&view, redis, dbbot)
 	return view
 }
@@ -174,19 +179,4 @@ func addAppFailures(v *answer.View, asker command.Asker, statuses ...DatabaseSta
 			v.Parts = slices.Insert(v.Parts, 0, answer.Part{Section: &section})
 		}
 	}
-}
-
-// maxStartAge is when a new instance, or the one that runs the checks, has compared the statements.
-const maxStartAge = 2 * time.Minute
-
-func (t Tools) noteUncheckedStatements(v answer.View, asker command.Asker, statuses ...DatabaseStatus) answer.View {
-	lacksHistory := func(s DatabaseStatus) bool { return s.Status.Down == nil && s.Status.Failures.LacksHistory }
-	switch s, found := ops.Find(statuses, lacksHistory); {
-	case !found:
-	case asker.AtTerminal && !s.isWatched:
-		return v.WithNotes(answer.PlainText("Failing statements were not checked. That needs a running dbbot serve."))
-	case t.Self != nil && time.Since(t.Self.ReadProcessState().StartedAt) < maxStartAge:
-		return v.WithNotes(answer.PlainText("Failing statements were not checked yet, because dbbot has just started."))
-	}
-	return v
 }

@@ -32,6 +32,8 @@ type DatabaseStatus struct {
 	localMigrations          string // see Tools.DescribeLocalMigrations
 	localMigrationsCannotRun bool
 
+	failureGap failureGap
+
 	isWatched     bool // a running instance checks it, and stores its problems
 	hasLog        bool // dbbot has a source for /db logs
 	hasOnlyServer bool // all other fields are not read yet
@@ -95,6 +97,8 @@ func (t Tools) ReadDatabaseStatus(ctx context.Context, asker command.Asker, targ
 	now.Results = append(now.Results, providerLimits.CheckLimits(target.Database)...)
 	s.isWatched = t.readRecords().IsCurrent()
 	s.Status.Failures.Successes = s.Status.Failures.Successes.Continue(t.readRecords().FindSuccesses(target.Database))
+	s.failureGap = t.findFailureGap(s)
+	keepSeverityOfAlarm(s.Findings, t.readRecords().RecheckAlarms(now))
 	s.hasLog = t.Incidents.HasLog(s.Status.ReportHeader)
 	s.problems = t.Problems.List(ctx, t.readRecords(), now)
 
@@ -195,10 +199,12 @@ func criticalFindings(checks []ops.Finding) []ops.Finding {
 func (d DatabaseStatus) BuildReport() command.Report {
 	r := command.Report{ReportHeader: d.Status.ReportHeader, Footnote: d.formatVersion()}
 	r.Short.Title = answer.ShortName(d.Target.Database) + " is healthy"
+	if d.failureGap != noGap {
+		r.Short.Title = "No problem found on " + answer.ShortName(d.Target.Database)
+	}
 	if d.localMigrationsCannotRun {
 		r.Short.Title = answer.ShortName(d.Target.Database) + " is up, but this project's migrations cannot run there"
 	}
-	r.Caveat = d.DescribeFallenSuccesses()
 
 	described, sessionProblems := databases.DescribedPIDs{}, d.SessionProblems(databases.SessionTopics...)
 	for _, f := range d.findingsWorstFirst() {
@@ -224,9 +230,13 @@ func (d DatabaseStatus) BuildReport() command.Report {
 		r.AddFindings(ops.Finding{Topic: backups.BackupsTopic, Summary: "not configured in dbbot"})
 	}
 
-	r.Problems = problems.AddItems(r.Problems, d.problems)
+	r.Problems = putMissingMigrationFirst(problems.AddItems(r.Problems, d.problems))
 	addProblemSections(&r)
 	d.addAppFailure(&r)
+	if d.Status.Down == nil && !d.mayFailRequests(r) {
+		r.Caveat = d.findCaveat()
+	}
+	r.IsIncident = d.isIncident(r)
 	d.addFigures(&r)
 	return r
 }

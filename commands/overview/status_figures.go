@@ -64,11 +64,19 @@ func (d DatabaseStatus) addFigures(r *command.Report) {
 	}
 
 	var migrationState string
-	if d.Migrations.Finding().Severity < ops.Warning { // otherwise a problem says it
+	if d.Migrations.Finding().Severity < ops.Warning && !d.hasMigrationProblem() { // otherwise a problem says it
 		migrationState = d.Migrations.ShortStatus()
 		figures = append(figures, answer.Figure("Migrations", answer.PlainText(d.describeMigrations())))
 	}
-	r.Short.AddParagraph(ops.NoSeverity, append(figures, answer.Figure("Backup", answer.PlainText(d.describeBackup())))...)
+	figures = append(figures, answer.Figure("Backup", answer.PlainText(d.describeBackup())))
+
+	r.IncidentLines = answer.NonEmptyLines(d.summarizeFigures())
+	if r.IsIncident {
+		r.IncidentLines = answer.NonEmptyLines(answer.Capitalize(traffic), d.summarizeFigures())
+		r.Footnote = ""
+		figures = r.IncidentLines
+	}
+	r.Short.AddParagraph(ops.NoSeverity, figures...)
 	r.Short.AddParagraph(ops.NoSeverity, databases.DescribeStandbys(d.Status.Locks.Value)...)
 
 	upkeep := answer.JoinNonEmpty(" · ", migrationState, d.describeBackupInSentence())
@@ -105,7 +113,9 @@ func (d DatabaseStatus) addSlowestStatement(r *command.Report) {
 
 	line, buttons := databases.DescribeSlowStatement(slowest, d.Status)
 	figure := answer.Figure("Slowest query", line)
-	r.Short.AddParagraph(ops.NoSeverity, figure).Buttons = buttons
+	if !r.IsIncident {
+		r.Short.AddParagraph(ops.NoSeverity, figure).Buttons = buttons
+	}
 	if r.Severity() < ops.Critical { // these lines come before the problems
 		r.Lines, r.LineButtons = append(r.Lines, figure), buttons
 	}

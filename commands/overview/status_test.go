@@ -168,7 +168,7 @@ func TestBothLevelsOfOverviewHaveTheSameProblemsAndFigures(t *testing.T) {
 	view := Ask(t, StatusTools(t), Lee, "status")
 	for _, want := range []string{
 		"archive is down", "and blocks 2 sessions", "95 of 97 usable connections are in use.", "Slot old_warehouse keeps 40 GB of WAL.",
-		"23 of 97 connections · 13 GB · no slow queries", "size (took longer than 1.0 s)",
+		"23 of 97 connections", "size (took longer than 1.0 s)",
 	} {
 		if !strings.Contains(view.FirstAnswer().FormatText(), want) || !strings.Contains(view.Details().FormatText(), want) {
 			t.Errorf("got %s\nwant %q in both levels", view.FormatShortAndDetails(), want)

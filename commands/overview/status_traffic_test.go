@@ -6,8 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
-	"github.com/dbbot/dbbot/commands/overview"
 	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
@@ -58,6 +59,19 @@ func TestTrafficLineHasSuccessesAndHeadlineSaysIfTheyHaveFallen(t *testing.T) {
 			"Far fewer statements have succeeded",
 		},
 		{
+			problem.Successes{At: now, UsualRate: 240, UsualUntil: fellAt, LastSuccessBy: fellAt, QueueRate: 90},
+			"0 successful statements a minute, 240 until 14:05 UTC",
+			"No statement has succeeded on shop00 since 14:05 UTC, apart from the job queue",
+		},
+		{
+			problem.Successes{At: now, Rate: 60, UsualRate: 60, StoppedClients: []problem.StoppedClient{
+				{Client: problem.Client{Role: "anon"}, UsualRate: 40, UsualUntil: fellAt},
+				{Client: problem.Client{Role: "web"}, UsualRate: 200, UsualUntil: fellAt},
+			}},
+			"60 successful statements a minute; 0 by the roles anon, web, 240 until 14:05 UTC",
+			"No statement of the roles anon, web has succeeded on shop00 since 14:05 UTC",
+		},
+		{
 			problem.Successes{At: now.Add(-time.Hour), UsualRate: 240, UsualUntil: fellAt},
 			"6,003 transactions",
 			"healthy",
@@ -74,12 +88,20 @@ func TestTrafficLineHasSuccessesAndHeadlineSaysIfTheyHaveFallen(t *testing.T) {
 			}})
 
 			for _, tools := range []Tools{measured, stored} {
-				got := Ask(t, tools, Ana, "status").FirstAnswer()
+				view := Ask(t, tools, Ana, "status")
+				got := view.FirstAnswer()
 				if !strings.Contains(got.Title, tt.title) || !strings.Contains(got.FormatText(), tt.line) {
 					t.Errorf("got %s\nwant the title %q and the line %q", got.FormatText(), tt.title, tt.line)
 				}
-				if got.Verdict() != ops.OK {
-					t.Errorf("verdict = %s, want OK", got.Verdict())
+				if view.Verdict() != ops.OK {
+					t.Errorf("verdict for scripts = %s, want OK", view.Verdict())
+				}
+
+				headline, _ := view.NotificationLines()
+				isGreen := got.Severity == ops.OK || view.Details().Severity == ops.OK || strings.Contains(headline, "OK")
+				hasNextStep := strings.Contains(got.FormatText(), "check the deployment")
+				if isHealthy := tt.title == "healthy"; isGreen != isHealthy || hasNextStep == isHealthy {
+					t.Errorf("got %s\nwant green: %t, and otherwise a next step", got.FormatText(), isHealthy)
 				}
 			}
 		}
@@ -113,20 +135,65 @@ func TestFailingStatementOffersOnlyALogThatExists(t *testing.T) {
 	}
 }
 
-type processOfAge time.Duration
-
-func (p processOfAge) ReadProcessState() overview.ProcessState {
-	return overview.ProcessState{StartedAt: time.Now().Add(-time.Duration(p))}
+func stopTraffic(s *postgres.Status) {
+	stoppedAt := s.At.Add(-5 * time.Minute)
+	s.Failures.Successes = problem.Successes{At: s.At, UsualRate: 240, UsualUntil: stoppedAt, LastSuccessBy: stoppedAt}
 }
 
-func TestNewInstanceSaysThatStatementsWereNotChecked(t *testing.T) {
-	for age, want := range map[time.Duration]bool{0: true, time.Hour: false} {
-		tools := newShopTools(1, func(_ int, s *postgres.Status) { s.Failures.LacksHistory = true })
-		tools.Self = processOfAge(age)
-
-		got := Ask(t, tools, Ana, "status").FirstAnswer().FormatText()
-		if strings.Contains(got, "Failing statements were not checked") != want {
-			t.Errorf("after %s: got %s\nwant the note: %t", age, got, want)
+func TestComplaintBeginsWithStoppedTraffic(t *testing.T) {
+	tools := newShopTools(1, func(_ int, s *postgres.Status) { stopTraffic(s) })
+	for _, line := range []string{"the site is down", "customers cannot check out"} {
+		got := Ask(t, tools, Ana, line).FirstAnswer()
+		hasNextStep := strings.Count(got.FormatText(), "check the deployment") == 1
+		if !strings.HasPrefix(got.Title, "No statement has succeeded") || got.Severity != ops.Unknown || !hasNextStep {
+			t.Errorf("%s: got %s\nwant the stop in grey, with its next step", line, got.FormatText())
 		}
+	}
+}
+
+func TestAnswerAboutAnotherSubjectShowsStoppedTraffic(t *testing.T) {
+	reports := []command.Report{{Caveat: command.Caveat{Title: "No statement has succeeded", MayBeOutage: true}}}
+	for severity, wantTitle := range map[ops.Severity]string{
+		ops.NoSeverity: "No statement has succeeded",
+		ops.OK:         "No statement has succeeded",
+		ops.Warning:    "3 slow statements",
+	} {
+		view := answer.View{Severity: severity, Short: answer.NewShort(severity, "3 slow statements")}
+
+		got := command.PutCaveatFirst(view, reports).FirstAnswer()
+		text := got.FormatText()
+		hasBoth := strings.Contains(text, "No statement has succeeded") && strings.Contains(text, "3 slow statements")
+		if got.Title != wantTitle || got.Severity <= ops.OK || !hasBoth {
+			t.Errorf("got %s\nwant the title %q, both facts and no green", text, wantTitle)
+		}
+	}
+}
+
+func TestUnrelatedWarningDoesNotHideStoppedTraffic(t *testing.T) {
+	for count := 1; count <= 2; count++ {
+		tools := newShopTools(count, func(_ int, s *postgres.Status) {
+			stopTraffic(s)
+			s.Server.Value.Uptime = ops.Duration(time.Minute)
+		})
+
+		got := Ask(t, tools, Ana, "status").FirstAnswer()
+		if got.Severity != ops.Warning || !strings.Contains(got.FormatText(), "No statement has succeeded on shop00") {
+			t.Errorf("got %s\nwant the warning and the stop", got.FormatText())
+		}
+	}
+}
+
+func TestIdleStagingDoesNotTurnTheOverviewGrey(t *testing.T) {
+	staging := ops.Target{Database: "preview", Environment: "staging"}
+	idle := HealthyStatus(staging)
+	stopTraffic(&idle)
+	tools := NewStatusTools(FakeStatus{Orders.Database: HealthyStatus(Orders), "preview": idle}, Orders, staging)
+
+	got := Ask(t, tools, Ana, "status").FirstAnswer()
+	if got.Severity != ops.OK || got.Title != "No problem found on both databases" {
+		t.Errorf("got %s\nwant green, without the word healthy", got.FormatText())
+	}
+	if got := Ask(t, tools, Ana, "status preview").FirstAnswer(); got.Severity != ops.Unknown {
+		t.Errorf("got %s\nwant grey for staging alone", got.FormatText())
 	}
 }

@@ -1,0 +1,71 @@
+package overview
+
+import (
+	"slices"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
+	"github.com/dbbot/dbbot/ops/problem"
+)
+
+// keepSeverityOfAlarm shows failing statements as their open alarm does, if the present reading has weaker evidence.
+func keepSeverityOfAlarm(findings []ops.Finding, open []problem.Problem) {
+	alarm, isOpen := ops.Find(open, func(p problem.Problem) bool { return p.Topic == checks.FailingStatementsTopic.ID })
+	i := slices.IndexFunc(findings, func(f ops.Finding) bool { return f.Topic == checks.FailingStatementsTopic })
+	if !isOpen || i < 0 || findings[i].Severity >= alarm.Severity() {
+		return
+	}
+
+	findings[i].Severity = alarm.Severity()
+	findings[i].Summary = alarm.Summary
+	findings[i].Why = alarm.Consequence
+}
+
+// putMissingMigrationFirst moves the known cause before the statements that fail because of it.
+func putMissingMigrationFirst(items []command.Item) []command.Item {
+	i := slices.IndexFunc(items, func(item command.Item) bool { return item.Kind == problem.MigrationMissing })
+	symptom := slices.IndexFunc(items, func(item command.Item) bool {
+		return item.Topic == checks.FailingStatementsTopic || item.Kind == problem.StatementsFailing
+	})
+	if symptom < 0 || i < symptom {
+		return items
+	}
+
+	cause := items[i]
+	return slices.Insert(slices.Delete(items, i, i+1), symptom, cause)
+}
+
+// mayFailRequests reports whether a problem of the report can explain why fewer statements succeed.
+func (d DatabaseStatus) mayFailRequests(r command.Report) bool {
+	return d.appFailure.IsFailing() || slices.ContainsFunc(r.ListProblems(), d.canFailRequests)
+}
+
+// isIncident reports whether people need the cause of something urgent, and no normal figures.
+func (d DatabaseStatus) isIncident(r command.Report) bool {
+	hasRollbacks := slices.ContainsFunc(r.ListProblems(), func(item command.Item) bool {
+		return item.Topic == checks.ThroughputTopic || item.Kind == problem.RollbacksUnusual
+	})
+	hasStopped := r.Caveat.MayBeOutage && d.Target.IsProduction()
+	return r.Severity() == ops.Critical || d.mayFailRequests(r) || hasRollbacks || hasStopped
+}
+
+// summarizeFigures has the figures that help in an incident, in one line.
+func (d DatabaseStatus) summarizeFigures() string {
+	var backup string
+	if d.backups.Configured {
+		backup = d.describeBackupInSentence()
+	}
+
+	var longestQuery string
+	if checks.RunsSlowQuery(d.Status.Activity.Value) {
+		longestQuery = d.describeSlowQueries()
+	}
+	return answer.JoinNonEmpty(" · ", d.ConnectionsFigure(), longestQuery, backup)
+}
+
+// hasMigrationProblem reports whether a problem contradicts "up to date", although no file is pending.
+func (d DatabaseStatus) hasMigrationProblem() bool {
+	return slices.ContainsFunc(d.problems, func(p problem.Problem) bool { return p.Kind == problem.MigrationMissing })
+}

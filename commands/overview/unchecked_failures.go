@@ -1,0 +1,104 @@
+package overview
+
+import (
+	"errors"
+	"time"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/incidents"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres"
+)
+
+// failureGap is the reason why dbbot cannot say whether the application's statements succeed.
+type failureGap int
+
+const (
+	noGap failureGap = iota
+	lacksServe
+	hasJustStarted
+	lacksExtension
+	isUnwatched
+)
+
+// maxStartAge is when a new instance, or the one that runs the checks, has compared the statements.
+const maxStartAge = 2 * time.Minute
+
+// findFailureGap asks whether this process or another one has been reading the database, because a failure shows only
+// in a comparison with earlier readings.
+func (t Tools) findFailureGap(s DatabaseStatus) failureGap {
+	database := t.Databases[s.Target.Database]
+	hasStoredSuccesses := t.readRecords().FindSuccesses(s.Target.Database).IsCurrent(s.Status.At)
+	isWatched := hasStoredSuccesses || (s.isWatched && incidents.QueriesDatabase(database))
+	lacksHistory := s.Status.Failures.LacksHistory
+	fault := s.Status.Statements.Fault
+
+	switch {
+	case s.Status.Down != nil:
+		return noGap
+	case lacksHistory && s.Asker.AtTerminal && !s.isWatched:
+		return lacksServe
+	case database.SuspendsWhenIdle && !isWatched:
+		return isUnwatched
+	case lacksHistory && t.Self != nil && time.Since(t.Self.ReadProcessState().StartedAt) < maxStartAge:
+		return hasJustStarted
+	case lacksHistory && !isWatched:
+		return isUnwatched
+	case fault != nil && errors.Is(fault, postgres.ErrNoStatStatements):
+		return lacksExtension
+	}
+	return noGap
+}
+
+// describe returns nil if the gap has no note.
+func (fg failureGap) describe() answer.Text {
+	switch fg {
+	case lacksServe:
+		return answer.PlainText("Failing statements were not checked. That needs a running dbbot serve.")
+	case hasJustStarted:
+		return answer.PlainText("Failing statements were not checked yet, because dbbot has just started.")
+	case lacksExtension:
+		return answer.PlainText("Failing statements were not checked. That needs the extension pg_stat_statements.")
+	case isUnwatched:
+		return answer.PlainText("Failing statements were not checked, because dbbot has no recent reading to compare.")
+	}
+	return nil
+}
+
+// findCaveat returns what keeps a status without problems from being green.
+func (d DatabaseStatus) findCaveat() command.Caveat {
+	if fall := d.DescribeFallenSuccesses(); fall.Title != "" || d.failureGap != isUnwatched {
+		return fall
+	}
+	return command.Caveat{
+		Title:  "dbbot does not know whether statements succeed on " + answer.ShortName(d.Target.Database),
+		Advice: answer.PlainText("It found no other problem. If the application fails, paste its error after /db."),
+	}
+}
+
+// noteUncheckedFailures names the first gap, and its databases unless it concerns all.
+func noteUncheckedFailures(v answer.View, statuses ...DatabaseStatus) answer.View {
+	var gap failureGap
+	var names []string
+	for _, s := range statuses {
+		if gap == noGap {
+			gap = s.failureGap
+		}
+		if gap != noGap && s.failureGap == gap {
+			names = append(names, s.Target.Database)
+		}
+	}
+
+	switch {
+	case gap == noGap, gap == lacksExtension && v.Verdict() == ops.Critical: // it is no help in an incident
+		return v
+	case len(names) < len(statuses):
+		return v.WithNotes(answer.Textf("%s: %v", command.NameDatabases(names), gap.describe()))
+	}
+	return v.WithNotes(gap.describe())
+}
+
+func (d DatabaseStatus) lacksEvidenceOfHealth() bool {
+	return d.failureGap != noGap || d.DescribeFallenSuccesses().Title != ""
+}
