@@ -209,6 +209,12 @@ func describeMigrationBlocker(blocker apply.Blocker) answer.Text {
 	if blocker.SeenSince.IsZero() { // the run waits in the lock queue
 		return text
 	}
-	return answer.Textf("%v. dbbot waits for up to %s. This wait does not affect the application.",
+	text = answer.Textf("%v. dbbot waits for up to %s. This wait does not affect the application.",
 		text, ops.Duration(apply.MaxTableWait))
+
+	if blocker.DetailsErr != nil {
+		cause := command.DescribeCause(blocker.DetailsErr, "The database")
+		return answer.Textf("%v dbbot could not read more about this session. %v", text, cause)
+	}
+	return text
 }

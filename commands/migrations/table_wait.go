@@ -70,7 +70,7 @@ func AddWaits(outcome *answer.View, report apply.Report) {
 	}
 	if hasBlocked {
 		blocked = "The run blocked the application for " + ops.Duration(*report.Blocked).String() + "."
-	} else if report.Blocked != nil {
+	} else if report.Blocked != nil && !report.MayHaveBlockedLonger {
 		blocked = "It blocked the application for less than a second."
 	}
 

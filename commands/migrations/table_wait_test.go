@@ -26,6 +26,10 @@ func TestResultMentionsWaitsAboveASecond(t *testing.T) {
 		{apply.Report{Wait: short, Blocked: new(900 * time.Millisecond)}, ""},
 		{apply.Report{Wait: long, Failure: &apply.Failure{IsEndedWait: true}}, ""},
 		{apply.Report{Wait: long}, "dbbot waited 38 s for session 42 (import)."},
+		{
+			apply.Report{Wait: long, Blocked: new(time.Duration(0)), MayHaveBlockedLonger: true},
+			"dbbot waited 38 s for session 42 (import).",
+		},
 		{apply.Report{Wait: short, Blocked: new(5 * time.Second)}, "The run blocked the application for 5 s."},
 		{
 			apply.Report{Wait: long, Blocked: new(time.Duration(0))},

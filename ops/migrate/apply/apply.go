@@ -154,6 +154,8 @@ type Report struct {
 	Blocker *Blocker // the session because of which the run has ended; nil if there is none
 	// Blocked is the time in which other clients have waited for the run. It is nil if dbbot could not watch that.
 	Blocked *time.Duration
+	// MayHaveBlockedLonger means that the watch was interrupted, so that Blocked is only a part of the time.
+	MayHaveBlockedLonger bool
 }
 
 // FinishedStep is a step whose changes are committed.
@@ -205,6 +207,7 @@ func (c *Conn) Run(ctx context.Context, steps []PreparedStep, progress ops.Progr
 	r.reportDeadlocks(ctx, deadlocksAtStart)
 	if !r.isUnguarded {
 		r.report.Blocked = new(r.blocked.readTotal())
+		r.report.MayHaveBlockedLonger = r.blocked.hasGap.Load()
 	}
 	return r.report, err
 }

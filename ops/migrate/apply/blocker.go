@@ -2,8 +2,12 @@ package apply
 
 import (
 	"context"
+	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
+
+	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/lockwait"
@@ -16,6 +20,8 @@ type Blocker struct {
 	Relation string // that it holds; empty if that is unknown
 	// SeenSince is set if the run waits outside the lock queue. The transaction has begun then, or earlier.
 	SeenSince time.Time
+	// DetailsErr is why the times of the session are unknown, without which nobody can end it from Slack.
+	DetailsErr error `json:"-"`
 }
 
 // FormatRelation names what the session holds, for a sentence.
@@ -26,8 +32,7 @@ func (b Blocker) FormatRelation() string {
 	return ops.PrintableName(b.Relation)
 }
 
-// describeHolder also asks the monitoring role, which sees the sessions of other roles. If that fails, people only
-// lack the times and the buttons.
+// describeHolder also asks the monitoring role, which sees the sessions of other roles.
 func (r *run) describeHolder(ctx context.Context, holder lockwait.Holder) *Blocker {
 	blocker := &Blocker{Session: holder.Session, Relation: holder.Relation, SeenSince: time.Now().Add(-holder.Age)}
 	if holder.SessionStart != nil || holder.PID == nil || r.options.MonitorURL == "" {
@@ -43,12 +48,17 @@ func (r *run) describeHolder(ctx context.Context, holder lockwait.Holder) *Block
 		IsForReader: true,
 	})
 	if err != nil {
+		blocker.DetailsErr = err
 		return blocker
 	}
 	defer connect.Close(monitor)
 
-	if session := holder.Session; session.ReadDetails(ctx, monitor) == nil {
+	session := holder.Session
+	switch err := session.ReadDetails(ctx, monitor); {
+	case err == nil:
 		blocker.Session = session
+	case !errors.Is(err, pgx.ErrNoRows): // without a row, the transaction has just ended
+		blocker.DetailsErr = err
 	}
 	return blocker
 }
@@ -74,6 +84,8 @@ type blockedTime struct {
 	mu           sync.Mutex
 	total        time.Duration
 	countedUntil time.Time
+
+	hasGap atomic.Bool // for a while, no session was watching
 }
 
 // add takes the length of the longest wait that is going on. Overlapping waits count once.
@@ -100,12 +112,14 @@ const blockedForSQL = `SELECT coalesce(extract(epoch FROM clock_timestamp() - mi
 	FROM pg_locks waiting WHERE NOT granted AND $1 = ANY (pg_blocking_pids(waiting.pid)) AND NOT EXISTS (
 		SELECT FROM pg_stat_get_activity(waiting.pid) WHERE usesysid IS NULL OR application_name ~ '^dbbot')`
 
-// measureBlocking asks the second session. It misses a wait if the query fails.
+// measureBlocking asks the second session.
 func (r *run) measureBlocking(ctx context.Context) {
 	var seconds float64
-	if r.watcher.QueryRow(ctx, blockedForSQL, r.backendPID).Scan(&seconds) == nil {
-		r.blocked.add(convertSeconds(seconds))
+	if err := r.watcher.QueryRow(ctx, blockedForSQL, r.backendPID).Scan(&seconds); err != nil {
+		r.blocked.hasGap.Store(true)
+		return
 	}
+	r.blocked.add(convertSeconds(seconds))
 }
 
 func convertSeconds(seconds float64) time.Duration {

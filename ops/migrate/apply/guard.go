@@ -174,10 +174,15 @@ func (r *run) ensureGuard(ctx context.Context, addsUpWaits, expectsNoWait bool) 
 func (r *run) shortLockWait() time.Duration { return max(r.deadlockTimeout/4, time.Millisecond) }
 
 func (r *run) stopGuard() {
-	if r.guard != nil {
-		r.guard.stop()
-		r.guard = nil
+	if r.guard == nil {
+		return
 	}
+
+	if r.guard.ended.Err() != nil {
+		r.blocked.hasGap.Store(true)
+	}
+	r.guard.stop()
+	r.guard = nil
 }
 
 const deadlocksSQL = `SELECT setting::bigint, pg_stat_get_db_deadlocks(d.oid) FROM pg_settings, pg_database d

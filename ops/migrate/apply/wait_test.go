@@ -268,6 +268,21 @@ func TestReportSaysHowLongTheRunBlockedOtherClients(t *testing.T) {
 	}
 }
 
+func TestReportSaysThatAnEndedGuardMayHaveMissedAWait(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	const endOtherSessions = `SELECT pg_terminate_backend(pid, 5000), pg_sleep(1) FROM pg_stat_activity
+		WHERE datname = current_database() AND usename = session_user AND pid <> pg_backend_pid()`
+
+	for sql, want := range map[string]bool{"LOCK a": false, "LOCK a; " + endOtherSessions: true} {
+		_, ownerURL := newLockedTables(t, "")
+		_, run := prepareRun(t, ownerURL, sql)
+		if report, err := run(); err != nil || report.MayHaveBlockedLonger != want {
+			t.Errorf("%s: got %v and %t, want %t", sql, err, report.MayHaveBlockedLonger, want)
+		}
+	}
+}
+
 func TestSavingWaitsLongOnlyForStatementsThatMayDestroyValues(t *testing.T) {
 	for sql, want := range map[string]bool{
 		"INSERT INTO a VALUES (1)":                                          false,
