@@ -66,6 +66,9 @@ func TestCSVRoundTripsAnyCellWithoutFormulas(t *testing.T) {
 		}
 		for i, line := range read[1:] {
 			cell, want := line[0], exactValues(rows[i][0])
+			if numberPattern.MatchString(want) { // a growth such as +5 is written as a plain number
+				want = strings.TrimPrefix(want, "+")
+			}
 			if strings.ReplaceAll(cell, "'", "") != strings.ReplaceAll(want, "'", "") || cell != "" && strings.Contains("=+@\t\r", cell[:1]) && !numberPattern.MatchString(cell) || line[1] != "-1.5" {
 				rt.Fatalf("want the cell %q without a formula, got %q", want, line)
 			}
