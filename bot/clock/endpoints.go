@@ -94,7 +94,7 @@ func (s *Scheduler) listFollowedChanges(
 	}
 
 	requested := ops.Map(ops.Filter(recent, incidents.NeedsFollowUp), incidents.RequestedChange)
-	releases, err := s.listRecentReleases(ctx, state, now)
+	releases, err := ReleaseRecords{Apps: s.Apps, Store: state}.ListRecentReleases(ctx, now)
 	return append(requested, releases...), err
 }
 

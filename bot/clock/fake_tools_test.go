@@ -28,6 +28,7 @@ import (
 // toolFuncs has the answers of fakeTools. A test replaces those that it needs.
 type toolFuncs struct {
 	FollowUp             func(context.Context, approval.Request, alarm.State) (incidents.FollowUp, bool)
+	FollowUpUntil        func(next incidents.LaterChange) (incidents.FollowUp, bool)
 	ReadStatementCosts   func(context.Context, string) (trend.StatementReading, error)
 	FindSlowerStatements func(context.Context, incidents.DatabaseChange, []trend.StatementReading, time.Time) (answer.View, bool)
 	DescribeIndexEffect  func(context.Context, approval.Request, []trend.StatementReading, time.Time) answer.Text
@@ -60,6 +61,7 @@ func newToolFuncs() *toolFuncs {
 		merges: mergeFuncs{RememberAppliedFiles: func(context.Context, ops.Target) error { return nil }},
 
 		FollowUp:           func(context.Context, approval.Request, alarm.State) (f incidents.FollowUp, ok bool) { return f, false },
+		FollowUpUntil:      func(incidents.LaterChange) (f incidents.FollowUp, ok bool) { return f, false },
 		ReadStatementCosts: func(context.Context, string) (r trend.StatementReading, err error) { return r, nil },
 		FindSlowerStatements: func(context.Context, incidents.DatabaseChange, []trend.StatementReading, time.Time) (answer.View, bool) {
 			return answer.View{}, false
@@ -76,7 +78,12 @@ func (fakeTools) ObserveStatus(s postgres.Status) []problem.Problem {
 	return incidents.Tools{StatementButtons: rows.Tools{}}.ObserveStatus(s)
 }
 
-func (f fakeTools) FindProblemsSinceChange(ctx context.Context, r approval.Request, alarms alarm.State) (incidents.FollowUp, bool) {
+func (f fakeTools) FindProblemsSinceChange(
+	ctx context.Context, r approval.Request, next incidents.LaterChange, alarms alarm.State,
+) (incidents.FollowUp, bool) {
+	if next.Name != "" {
+		return f.funcs.FollowUpUntil(next)
+	}
 	return f.funcs.FollowUp(ctx, r, alarms)
 }
 

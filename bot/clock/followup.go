@@ -69,12 +69,15 @@ func (s *Scheduler) checkAfterChangesAndUpdateCards(ctx context.Context, state S
 	if err != nil {
 		return err
 	}
-	recent = slices.DeleteFunc(recent, func(r approval.Request) bool { return !incidents.NeedsFollowUp(r) && !incidents.HasBuiltIndex(r) })
-	releases, err := s.listRecentReleases(ctx, state, alarms.ReadAt)
+	releases, err := ReleaseRecords{Apps: s.Apps, Store: state}.ListRecentReleases(ctx, alarms.ReadAt)
 	if err != nil {
 		return err
 	}
-	changes := append(ops.Map(recent, incidents.RequestedChange), releases...)
+
+	followed := ops.Filter(recent, func(r approval.Request) bool {
+		return incidents.NeedsFollowUp(r) || incidents.HasBuiltIndex(r)
+	})
+	changes := append(ops.Map(followed, incidents.RequestedChange), releases...)
 	if err := s.storeStatementReadings(ctx, state, changes, alarms.ReadAt); err != nil {
 		return err
 	}
@@ -82,34 +85,40 @@ func (s *Scheduler) checkAfterChangesAndUpdateCards(ctx context.Context, state S
 	if err != nil {
 		return err
 	}
-	return tryEachConcurrently(s.Log, recent, func(r approval.Request) error {
+
+	history := incidents.ChangeHistory{Succeeded: recent, Releases: releases}
+	return tryEachConcurrently(s.Log, followed, func(r approval.Request) error {
 		if incidents.HasBuiltIndex(r) {
 			return s.checkBuiltIndexAndUpdateCard(ctx, state, r, alarms.ReadAt)
 		}
-		return s.checkAfterChangeAndUpdateCard(ctx, state, r, recent, changes, alarms)
+		return s.checkAfterChangeAndUpdateCard(ctx, state, r, history, changes, alarms)
 	})
 }
 
-// checkAfterChangeAndUpdateCard checks one change if it is time. If there is a later change to the same database, new problems belong to that one, so this
-// was the last check.
+// countDueChecks returns how many checks a request should have had by now, or zero if it is too late. The last one is
+// due as soon as a later request has its own follow-up.
+func countDueChecks(r approval.Request, succeeded []approval.Request, now time.Time) int {
+	elapsed := now.Sub(r.EndedAt)
+	if elapsed > incidents.FollowUpDuration+maxFollowUpDelay {
+		return 0
+	}
+
+	takesOver := func(other approval.Request) bool {
+		return other.Target == r.Target && other.EndedAt.After(r.EndedAt) && incidents.NeedsFollowUp(other)
+	}
+	if slices.ContainsFunc(succeeded, takesOver) {
+		return len(followUpTimes)
+	}
+	return len(ops.Filter(followUpTimes, func(after time.Duration) bool { return elapsed >= after }))
+}
+
+// checkAfterChangeAndUpdateCard checks one change if it is time.
 func (s *Scheduler) checkAfterChangeAndUpdateCard(
-	ctx context.Context, state StateDB, r approval.Request, recent []approval.Request, changes []incidents.DatabaseChange, alarms alarm.State,
+	ctx context.Context, state StateDB, r approval.Request,
+	history incidents.ChangeHistory, changes []incidents.DatabaseChange, alarms alarm.State,
 ) error {
-	var laterChange approval.RequestID
-	isLater := func(q approval.Request) bool {
-		return q.Target == r.Target && q.EndedAt.After(r.EndedAt) && !incidents.HasBuiltIndex(q)
-	}
-	if i := slices.IndexFunc(recent, isLater); i >= 0 { // the newest comes first
-		laterChange = recent[i].ID
-	}
-	dueCount := 0
-	for dueCount < len(followUpTimes) && alarms.ReadAt.Sub(r.EndedAt) >= followUpTimes[dueCount] {
-		dueCount++
-	}
-	if laterChange != 0 {
-		dueCount = len(followUpTimes)
-	}
-	if dueCount == 0 || alarms.ReadAt.Sub(r.EndedAt) > incidents.FollowUpDuration+maxFollowUpDelay {
+	dueCount := countDueChecks(r, history.Succeeded, alarms.ReadAt)
+	if dueCount == 0 {
 		return nil
 	}
 	card, err := state.FindCard(ctx, r.ID)
@@ -120,13 +129,20 @@ func (s *Scheduler) checkAfterChangeAndUpdateCard(
 	if err != nil || supplement.CheckCount >= dueCount {
 		return err
 	}
+	if err := history.ReadRecords(ctx, state, r.Target.Database); err != nil {
+		return err
+	}
+
+	history.Releases = slices.Concat(history.Releases, s.fetchReleases(ctx, r.Target))
+	next := history.FindNextChange(r)
+
 	followUpCtx, cancel := context.WithTimeout(ctx, followUpTimeout)
 	defer cancel()
-	result, hasData := incidents.FollowUp{CardSection: supplement.Section}, supplement.Section.Title != ""
-	if laterChange == 0 {
-		result, hasData = s.Incidents.FindProblemsSinceChange(followUpCtx, r, alarms)
-	} else if hasData {
-		result.CardSection = incidents.SupersededFollowUp(supplement.Section, laterChange)
+	result, hasData := s.Incidents.FindProblemsSinceChange(followUpCtx, r, next, alarms)
+	hasLostEvidence := !hasData || (supplement.Section.Severity >= ops.Warning && result.ThreadView == nil)
+	if next.Name != "" && supplement.Section.Title != "" && hasLostEvidence {
+		result.CardSection = incidents.SupersededFollowUp(supplement.Section, next)
+		hasData = true
 	}
 	if dueCount == len(followUpTimes) {
 		hadThread := result.ThreadView != nil
@@ -135,7 +151,7 @@ func (s *Scheduler) checkAfterChangeAndUpdateCard(
 			return err
 		}
 		hasData = hasData || found
-		if thread := result.ThreadView; thread != nil && !hadThread && laterChange == 0 {
+		if thread := result.ThreadView; thread != nil && !hadThread && next.Name == "" {
 			thread.Buttons = append(thread.Buttons, requests.BlamedUndoButtons(r)...)
 		}
 	}
@@ -147,6 +163,22 @@ func (s *Scheduler) checkAfterChangeAndUpdateCard(
 		replies = append(replies, replyAfterChange(r, *result.ThreadView))
 	}
 	return state.SupplementCard(ctx, card, bot.CardSupplement{Section: result.CardSection, CheckCount: dueCount}.Encode(), replies...)
+}
+
+// fetchReleases asks Vercel, because the records can be a minute old. Without an answer, they have to do.
+func (s *Scheduler) fetchReleases(ctx context.Context, target ops.Target) (releases []incidents.DatabaseChange) {
+	ctx, cancel := context.WithTimeout(ctx, followUpTimeout)
+	defer cancel()
+
+	for _, app := range command.FindAppsOfDatabase(s.Apps, target) {
+		deployments, err := command.FetchDeployments(ctx, app)
+		if err != nil {
+			s.Log.Warn("a follow-up could not read the releases", "app", app.Name, "error", ops.Redact(err.Error()))
+			continue
+		}
+		releases = append(releases, incidents.ListReleasedChanges(deployments)...)
+	}
+	return releases
 }
 
 // tryEachConcurrently is forEachConcurrently for the steps of one task. It returns all errors, not only the first.

@@ -89,8 +89,39 @@ func TestSecondChangeEndsFollowUpChecksOfTheFirst(t *testing.T) {
 	if len(checked) != 2 || checked[0] != first || checked[1] != second {
 		t.Errorf("checked requests = %v, want %s and %s", checked, first, second)
 	}
-	if supplement := bot.ParseCardSupplement(n.supplements[first]); supplement.Section.Summary.String() != "nothing got worse until "+second.String() {
-		t.Errorf("card supplement = %+v, want nothing got worse until %s", supplement, second)
+	want := "nothing got worse until request " + second.String()
+	if got := bot.ParseCardSupplement(n.supplements[first]).Section.Summary.String(); got != want {
+		t.Errorf("card = %q, want %q", got, want)
+	}
+}
+
+// The release goes live in the minute of the check, so no record has it yet.
+func TestLaterReleaseLimitsFollowUpAndKeepsItsEarlierWarning(t *testing.T) {
+	n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
+	follow := func(severity ops.Severity) (incidents.FollowUp, bool) {
+		return incidents.FollowUp{CardSection: answer.Section{Title: "Since then", Severity: severity}}, true
+	}
+	n.FollowUp = func(context.Context, approval.Request, alarm.State) (incidents.FollowUp, bool) {
+		return follow(ops.Warning)
+	}
+	var limit incidents.LaterChange
+	n.FollowUpUntil = func(next incidents.LaterChange) (incidents.FollowUp, bool) {
+		limit = next
+		return follow(ops.OK)
+	}
+	id := n.addFinishedMigration(t, "ana migrates")
+	n.advanceAndTick(t, 2*minute)
+
+	live := vercel.Deployment{ID: "dpl_old", CreatedAt: n.now, ReadyAt: n.now.Add(minute), State: vercel.Ready}
+	web := &rolledBackApp{builds: []vercel.Deployment{live}, promotedAt: live.ReadyAt}
+	n.Apps = []command.App{{Name: "web", Target: orders, Deployments: web}}
+	n.advanceAndTick(t, 3*minute)
+
+	if limit.Name != "release dpl_old" || !limit.At.Equal(live.ReadyAt) {
+		t.Errorf("next change = %+v, want the release", limit)
+	}
+	if got := bot.ParseCardSupplement(n.supplements[id]); got.Section.Severity != ops.Warning || got.CheckCount != 2 {
+		t.Errorf("card supplement = %+v, want the warning after the second check", got)
 	}
 }
 

@@ -189,7 +189,7 @@ func (a appCheck) announceDeploymentHeldByRollback(ctx context.Context) error {
 	if err := hold.Deployments.RecordLastChange(ctx); err != nil {
 		return err
 	}
-	a.record.addRelease(incidents.ReleasedChange(hold.Deployments), a.Now())
+	a.record.addReleases(incidents.ListReleasedChanges(hold.Deployments), a.Now())
 
 	last := &a.record.Rollback
 	key := a.formatHoldKey() + " " + hold.Since.UTC().Format(time.RFC3339)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/task"
@@ -74,11 +75,13 @@ func (a *appRecord) removeBuild(id string) {
 	a.HeldBuilds = slices.DeleteFunc(a.HeldBuilds, func(b heldBuild) bool { return b.ID == id })
 }
 
-// addRelease also removes the releases that are too old.
-func (a *appRecord) addRelease(change incidents.DatabaseChange, now time.Time) {
-	release := liveRelease{Name: change.Name.Text, BuiltAt: change.StartedAt.UTC(), LiveAt: change.EndedAt.UTC()}
-	if !slices.ContainsFunc(a.Releases, func(r liveRelease) bool { return r.LiveAt.Equal(release.LiveAt) }) {
-		a.Releases = append(a.Releases, release)
+// addReleases also removes the releases that are too old.
+func (a *appRecord) addReleases(changes []incidents.DatabaseChange, now time.Time) {
+	for _, change := range changes {
+		release := liveRelease{Name: change.Name.Text, BuiltAt: change.StartedAt.UTC(), LiveAt: change.EndedAt.UTC()}
+		if !slices.ContainsFunc(a.Releases, func(r liveRelease) bool { return r.LiveAt.Equal(release.LiveAt) }) {
+			a.Releases = append(a.Releases, release)
+		}
 	}
 	a.Releases = ops.Filter(a.Releases, func(r liveRelease) bool { return r.isFollowed(now) })
 }
@@ -87,16 +90,22 @@ func (l liveRelease) isFollowed(now time.Time) bool {
 	return now.Sub(l.LiveAt) <= incidents.FollowUpDuration+maxFollowUpDelay
 }
 
-// listRecentReleases returns the releases that may still have to be compared.
-func (s *Scheduler) listRecentReleases(
-	ctx context.Context, state StateDB, now time.Time,
+// ReleaseRecords reads the releases that the scheduler has recorded.
+type ReleaseRecords struct {
+	Apps  []command.App
+	Store task.Store
+}
+
+// ListRecentReleases returns the releases that may still have to be compared.
+func (rr ReleaseRecords) ListRecentReleases(
+	ctx context.Context, now time.Time,
 ) (releases []incidents.DatabaseChange, _ error) {
-	if len(s.Apps) == 0 {
+	if len(rr.Apps) == 0 {
 		return nil, nil
 	}
 
-	records, err := appRecords.ReadAll(ctx, state)
-	for _, app := range s.Apps {
+	records, err := appRecords.ReadAll(ctx, rr.Store)
+	for _, app := range rr.Apps {
 		for _, r := range records[app.Name].Releases {
 			if r.isFollowed(now) {
 				releases = append(releases, incidents.DatabaseChange{

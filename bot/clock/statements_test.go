@@ -114,6 +114,12 @@ func TestEffectOfNewIndexIsReportedOnceAfterAnHour(t *testing.T) {
 		checks++
 		return f, true
 	}
+	n.FollowUpUntil = func(next incidents.LaterChange) (f incidents.FollowUp, ok bool) {
+		if next.Name == "request #3" {
+			checks++
+		}
+		return f, true
+	}
 	n.DescribeIndexEffect = func(_ context.Context, r approval.Request, history []trend.StatementReading, now time.Time) answer.Text {
 		if now.Sub(r.EndedAt) < time.Hour || len(history) == 0 {
 			t.Errorf("got %d readings after %s, want some after at least an hour", len(history), now.Sub(r.EndedAt))

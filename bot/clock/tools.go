@@ -26,7 +26,9 @@ import (
 // IncidentTools is what the scheduler uses of incidents.Tools.
 type IncidentTools interface {
 	ObserveStatus(postgres.Status) []problem.Problem
-	FindProblemsSinceChange(context.Context, approval.Request, alarm.State) (result incidents.FollowUp, ok bool)
+	FindProblemsSinceChange(
+		context.Context, approval.Request, incidents.LaterChange, alarm.State,
+	) (result incidents.FollowUp, ok bool)
 	ReadStatementCosts(ctx context.Context, database string) (trend.StatementReading, error)
 	FindSlowerStatements(context.Context, incidents.DatabaseChange, []trend.StatementReading, time.Time) (answer.View, bool)
 	DescribeIndexEffect(context.Context, approval.Request, []trend.StatementReading, time.Time) answer.Text

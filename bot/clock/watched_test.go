@@ -112,7 +112,7 @@ func TestWatchedMigrationExplainsOnlyWhatFollowsIt(t *testing.T) {
 		found, err := tools.CheckBackups(t.Context(), "orders", stored, nil)
 		testkit.FailOnError(t, err)
 
-		change, _ := incidents.NewChangeFinder(noRequests{}, n.fakeStateDB)(t.Context(), "orders", at)
+		change, _ := incidents.NewChangeFinder(noRequests{}, n.fakeStateDB, ReleaseRecords{})(t.Context(), "orders", at)
 		for place, text := range map[string]string{
 			"loss":              found[0].Summary,
 			"error":             app.FindCauses([]releases.CustomerError{{FirstAt: at}})[0].DescribeCause().String(),

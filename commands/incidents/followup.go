@@ -43,6 +43,7 @@ type FollowUp struct {
 
 type changeEffects struct {
 	request  approval.Request
+	next     LaterChange
 	elapsed  time.Duration
 	apps     []appErrors
 	readings readingComparison
@@ -58,10 +59,12 @@ type appErrors struct {
 	fault      error
 }
 
-// FindProblemsSinceChange looks for new errors, alarms and worse readings since a change. It returns false if dbbot has no data to compare. It
-// changes nothing.
-func (t Tools) FindProblemsSinceChange(ctx context.Context, r approval.Request, currentAlarms alarm.State) (f FollowUp, hasData bool) {
-	a := changeEffects{request: r, elapsed: currentAlarms.ReadAt.Sub(r.EndedAt)}
+// FindProblemsSinceChange looks for errors, alarms and worse readings that began between a change and the next one.
+// It returns false if dbbot has no data to compare. It changes nothing.
+func (t Tools) FindProblemsSinceChange(
+	ctx context.Context, r approval.Request, next LaterChange, currentAlarms alarm.State,
+) (f FollowUp, hasData bool) {
+	a := changeEffects{request: r, next: next, elapsed: currentAlarms.ReadAt.Sub(r.EndedAt)}
 	apps := ops.Filter(t.Apps, func(app command.App) bool { return app.Issues != nil && affectsApp(r, app) })
 	ops.RunParallel(
 		func() {
@@ -71,11 +74,12 @@ func (t Tools) FindProblemsSinceChange(ctx context.Context, r approval.Request, 
 				return errors
 			})
 		},
-		func() { a.readings = t.compareReadings(ctx, r, a.elapsed) })
+		func() { a.readings = t.compareReadings(ctx, r, next, a.elapsed) })
 	for _, incident := range slices.Concat(currentAlarms.RecentlyEnded, currentAlarms.Open) {
 		for _, found := range incident.Alarms {
 			beganAfterStart := found.FirstSeenAt.After(r.StartedAt.Add(t.maxDetectionDelay(found)))
-			if found.Database == r.Target.Database && beganAfterStart && !found.IsAboutDbbot() {
+			beganInPeriod := beganAfterStart && a.isInPeriod(cmp.Or(found.Since, found.FirstSeenAt))
+			if found.Database == r.Target.Database && beganInPeriod && !found.IsAboutDbbot() {
 				a.alarms = append(a.alarms, found)
 			}
 		}
@@ -83,11 +87,27 @@ func (t Tools) FindProblemsSinceChange(ctx context.Context, r approval.Request, 
 	if slices.ContainsFunc(a.apps, func(app appErrors) bool { return len(app.issues) > 0 }) {
 		a.schema = t.Releases.ReadSchemaHistory(ctx, r.Target)
 	}
-	a.addFailure(t.findFailureSince(r))
+	for i, app := range a.apps {
+		a.apps[i].issues = ops.Filter(app.issues, a.mayHaveCausedIssue)
+	}
+	a.addFailure(t.findFailureSince(r, next))
 	if !a.readings.isComplete && !a.hasFailures() && len(a.apps)+len(a.alarms) == 0 {
 		return f, false
 	}
 	return a.buildFollowUp(), true
+}
+
+// isInPeriod reports whether a time is between the start of the change and the next change.
+func (c changeEffects) isInPeriod(at time.Time) bool {
+	return !at.Before(c.request.StartedAt.Truncate(time.Second)) && !c.next.precedes(at)
+}
+
+// mayHaveCausedIssue is also true after the next change, if the error names what this change has dropped.
+func (c changeEffects) mayHaveCausedIssue(i sentry.Issue) bool {
+	if i.FirstSeenAt.IsZero() || c.isInPeriod(i.FirstSeenAt) {
+		return true
+	}
+	return c.schema.IsErrorExplainedByRequest(i.Title+" "+i.Culprit, c.request.ID)
 }
 
 // addFailure keeps one description of failing statements: an alarm, or else the one that names a statement.
@@ -121,9 +141,9 @@ func (t Tools) maxDetectionDelay(a alarm.Alarm) time.Duration {
 }
 
 // SupersededFollowUp is the card's section after the next change began. New problems belong to that change from then on.
-func SupersededFollowUp(section answer.Section, next approval.RequestID) answer.Section {
+func SupersededFollowUp(section answer.Section, next LaterChange) answer.Section {
 	if section.Severity == ops.OK {
-		section.Summary = answer.PlainText("nothing got worse until " + next.String())
+		section.Summary = answer.PlainText("nothing got worse until " + next.Name)
 	}
 	return section
 }
@@ -165,7 +185,7 @@ const (
 )
 
 func (c changeEffects) buildFollowUp() FollowUp {
-	thread := answer.NewShort(ops.Critical, answer.ShortName(c.request.Target.Database)+" got worse since request "+c.request.ID.String())
+	thread := answer.NewShort(c.judgeDatabase(), "")
 	card := answer.Section{ID: "follow_up", Title: FollowUpTitle, Severity: ops.OK}
 	var normal, problems []string
 	for _, app := range c.apps {
@@ -177,6 +197,7 @@ func (c changeEffects) buildFollowUp() FollowUp {
 			normal = append(normal, app.describeErrorCount())
 			continue
 		}
+		thread.Severity = max(thread.Severity, c.judgeIssues(issues))
 		worst := issues[0]
 		cause := cmp.Or(c.schema.DescribeMigrationBehindError(worst.Title+" "+worst.Culprit).String(), ops.Printable(worst.Title, maxCardErrorRunes))
 		problems = append(problems, app.describeErrorCount()+": "+cause)
@@ -198,24 +219,16 @@ func (c changeEffects) buildFollowUp() FollowUp {
 		normal = append(normal, "the database got no worse")
 	}
 	if len(problems) == 0 {
-		card.Summary = answer.PlainText(strings.Join(normal, ", ") + ", for " + answer.PeriodText(FollowUpDuration))
-		if c.elapsed < FollowUpDuration {
-			end := answer.MomentSpan(c.request.EndedAt.Add(FollowUpDuration))
-			card.Summary = answer.Textf("%s so far. dbbot watches until %v", strings.Join(normal, ", "), end)
-		}
+		card.Summary = c.addCheckedPeriod(strings.Join(normal, ", "))
 		return FollowUp{CardSection: card}
 	}
-	if len(c.apps) == 1 && c.request.Command == command.DeployPromoteInfo.Path { // after a migration, older code may fit even less
-		rollback := command.CallButton(command.DeployRollbackInfo.AppCall(c.apps[0].app.Name))
-		rollback.Style = answer.Danger
-		thread.Buttons = append([]answer.Button{rollback}, thread.Buttons...)
-	}
-	thread.Buttons = append(requests.BlamedUndoButtons(c.request), thread.Buttons...)
 
-	isUnconfirmed := len(problems) == 1 && c.hasFailures() && c.failure.Severity != ops.Critical
-	if isUnconfirmed { // an import that skips duplicates can have the same share as an outage
-		thread.Severity = ops.Warning
-		thread.AddParagraph(ops.NoSeverity, answer.PlainText("Check the application's log for errors."))
+	thread.Title = cmp.Or(thread.Title, c.formatTitle(thread.Severity))
+	if thread.Severity == ops.Critical {
+		thread.Buttons = append(c.listRevertButtons(), thread.Buttons...)
+	} else {
+		advice := "This may have another cause. Check the application's log for errors."
+		thread.AddParagraph(ops.NoSeverity, answer.PlainText(advice))
 	}
 
 	card.Severity = thread.Severity
@@ -227,10 +240,69 @@ func (c changeEffects) buildFollowUp() FollowUp {
 	return FollowUp{CardSection: card, ThreadView: thread}
 }
 
+// judgeDatabase returns the severity of the worst evidence from the database, and at least a warning. Counters alone
+// are no more than that: an import that skips duplicates can have the same share of rollbacks as an outage.
+func (c changeEffects) judgeDatabase() ops.Severity {
+	severity := max(ops.Warning, c.failure.Severity)
+	for _, found := range c.alarms {
+		severity = max(severity, found.Severity())
+	}
+	return severity
+}
+
+func (c changeEffects) judgeIssues(issues []sentry.Issue) (severity ops.Severity) {
+	for _, i := range issues {
+		if c.schema.DescribeMigrationBehindError(i.Title+" "+i.Culprit) != nil {
+			return ops.Critical
+		}
+		severity = max(severity, releases.IssueSeverity(i))
+	}
+	return severity
+}
+
+// addCheckedPeriod completes the words about what was normal.
+func (c changeEffects) addCheckedPeriod(normal string) answer.Text {
+	end := c.request.EndedAt.Add(FollowUpDuration)
+	switch {
+	case c.next.precedes(end):
+		return answer.PlainText(normal + " until " + c.next.Name)
+	case c.elapsed < FollowUpDuration:
+		return answer.Textf("%s so far. dbbot watches until %v", normal, answer.MomentSpan(end))
+	}
+	return answer.PlainText(normal + ", for " + answer.PeriodText(FollowUpDuration))
+}
+
+func (c changeEffects) formatTitle(severity ops.Severity) string {
+	name := answer.ShortName(c.request.Target.Database)
+	if severity == ops.Critical {
+		return name + " got worse since request " + c.request.ID.String()
+	}
+	return name + " has a warning since request " + c.request.ID.String()
+}
+
+// listRevertButtons returns none after a later change, which may depend on this one.
+func (c changeEffects) listRevertButtons() []answer.Button {
+	if c.next.Name != "" {
+		return nil
+	}
+
+	buttons := requests.BlamedUndoButtons(c.request)
+	// After a migration, older code may fit even less.
+	if len(c.apps) == 1 && c.request.Command == command.DeployPromoteInfo.Path {
+		rollback := command.CallButton(command.DeployRollbackInfo.AppCall(c.apps[0].app.Name))
+		rollback.Style = answer.Danger
+		buttons = append(buttons, rollback)
+	}
+	return buttons
+}
+
 // describeDatabaseRegressions says how the database is worse than before the change. summaries has a half sentence
 // for each line.
 func (c changeEffects) describeDatabaseRegressions() (lines []answer.Text, summaries []string) {
 	for _, found := range c.alarms {
+		if found.Variant == problem.RefusedVariant { // its summary only continues its headline
+			found.Summary = found.Definition().Past + ", and " + found.Summary
+		}
 		summaries = append(summaries, strings.TrimSuffix(found.Summary, "."))
 		sentence := answer.StoredText(problems.FormatSummary(found.Problem))
 		lines = append(lines, answer.Textf("%v Detected %v.", sentence, answer.MomentSpan(found.FirstSeenAt)))

@@ -51,7 +51,7 @@ func TestFollowUpNamesAFailingStatementOnce(t *testing.T) {
 		}
 		alarms := alarm.State{ReadAt: Noon.Add(10 * time.Minute), Open: []alarm.Incident{{Alarms: tt.alarms}}}
 
-		got, _ := s.Tools.FindProblemsSinceChange(t.Context(), request, alarms)
+		got, _ := s.Tools.FindProblemsSinceChange(t.Context(), request, noChange, alarms)
 
 		card := got.CardSection
 		if card.Severity != tt.severity || (card.Summary.String() == summary) != (tt.severity > ops.OK) {
@@ -80,7 +80,7 @@ func TestChangeFinderNamesTheLastChangeShortlyBefore(t *testing.T) {
 	}
 	findChange := incidents.NewChangeFinder(listedRequests{list: []approval.Request{
 		succeed(4, "run", 8), succeed(3, "backup now", 3), succeed(2, "migrate up", 2), succeed(1, "migrate up", 0),
-	}}, nil)
+	}}, nil, listedReleases{})
 
 	for minute, want := range map[time.Duration]string{
 		-1: "", 1: "request #1", 4: "request #2", 9: "request #4", 30: "",

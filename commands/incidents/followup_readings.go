@@ -22,8 +22,10 @@ type readingComparison struct {
 // usualSharePeriod gives the usual share of rollbacks if there were too few transactions right before a change.
 const usualSharePeriod = 24 * time.Hour
 
-// compareReadings compares the time since a change with an equally long time before it.
-func (t Tools) compareReadings(ctx context.Context, r approval.Request, elapsed time.Duration) readingComparison {
+// compareReadings compares the time between a change and the next one with the time before it.
+func (t Tools) compareReadings(
+	ctx context.Context, r approval.Request, next LaterChange, elapsed time.Duration,
+) readingComparison {
 	if t.Trends == nil {
 		return readingComparison{}
 	}
@@ -33,6 +35,7 @@ func (t Tools) compareReadings(ctx context.Context, r approval.Request, elapsed 
 	}
 
 	before, since := splitAroundRun(history, r)
+	since = ops.Filter(since, func(p trend.Point) bool { return !next.precedes(p.At.Add(history.PointWidth)) })
 	comparison := readingComparison{isComplete: len(before) > 0 && len(since) > 0}
 
 	usual := sumCounters(before)
@@ -125,15 +128,15 @@ func describeRiseOfRollbacks(usual postgres.CounterValues, since []trend.Point) 
 	return fmt.Sprintf("%s, usually %.0f%%", rise, usual.RollbackPercent())
 }
 
-// findFailureSince returns what the statuses have found since a change, even if it is over. They also see
-// failures with few or no rollbacks. The zero value means nothing.
-func (t Tools) findFailureSince(r approval.Request) ops.Finding {
+// findFailureSince returns what the statuses have found between a change and the next one, even if it is over. They
+// also see failures with few or no rollbacks. The zero value means nothing.
+func (t Tools) findFailureSince(r approval.Request, next LaterChange) ops.Finding {
 	if t.FindLastFailure == nil {
 		return ops.Finding{}
 	}
 
 	failure := t.FindLastFailure(r.Target.Database)
-	if !failure.Since.After(r.EndedAt) {
+	if !failure.Since.After(r.EndedAt) || next.precedes(failure.Since) {
 		return ops.Finding{}
 	}
 	return failure.Finding

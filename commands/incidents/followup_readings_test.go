@@ -64,7 +64,7 @@ func TestFollowUpWarnsRequesterOfMoreRollbacks(t *testing.T) {
 			s.Tools.Trends = &rollbackTrends{transactions: tt.transactions, rollbacks: tt.rollbacks}
 			alarms := alarm.State{ReadAt: Noon.Add(10 * time.Minute)}
 
-			got, _ := s.Tools.FindProblemsSinceChange(t.Context(), request, alarms)
+			got, _ := s.Tools.FindProblemsSinceChange(t.Context(), request, noChange, alarms)
 
 			card := got.CardSection
 			if tt.want == "" {
@@ -125,7 +125,7 @@ func TestFollowUpWithoutEarlierSamplesComparesWithServerTotals(t *testing.T) {
 			}}
 			alarms := alarm.State{ReadAt: Noon.Add(10 * time.Minute)}
 
-			got, _ := s.Tools.FindProblemsSinceChange(t.Context(), request, alarms)
+			got, _ := s.Tools.FindProblemsSinceChange(t.Context(), request, noChange, alarms)
 
 			if got.CardSection.Severity != tt.want {
 				t.Errorf("card = %+v, want %v", got.CardSection, tt.want)

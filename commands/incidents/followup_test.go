@@ -37,6 +37,7 @@ func newCounters(transactions, rollbacks, deadlocks int64) trend.Counters {
 func TestFollowUpReportsErrorsAndAlarmsSinceChange(t *testing.T) {
 	t.Parallel()
 	quiet := newCounters(1000, 1, 0)
+	deadlocked := historyAroundNoon(quiet, newCounters(1000, 1, 1))
 	note := sentry.Issue{ID: "WEB-2", Title: "PrismaClientKnownRequestError: P2022 The column `orders.note` does not exist", Culprit: "POST /api/checkout", Level: "error", EventCount: 3, UserCount: 2}
 	before := alarm.Alarm{
 		Problem:     problem.Problem{Database: "orders", Kind: problem.SessionsBlocked, Summary: "1 session waits"},
@@ -66,7 +67,7 @@ func TestFollowUpReportsErrorsAndAlarmsSinceChange(t *testing.T) {
 		{"as many as usual", FakeIssues{Issues: make([]sentry.Issue, 4), Usual: 5}, historyAroundNoon(quiet, quiet), nil, 10 * time.Minute, "OK, 4 new errors, usually 5", ""},
 		{"nobody counts", FakeIssues{Err: &ops.Error{Message: "Sentry could not be reached."}}, historyAroundNoon(quiet, quiet), nil, 10 * time.Minute, "unknown, the errors of web could not be read, the database got no worse", ""},
 		{"alarms about dbbot itself", FakeIssues{}, historyAroundNoon(quiet, quiet), own, 10 * time.Minute, "OK, no new errors, the database got no worse", ""},
-		{"deadlocks", FakeIssues{}, historyAroundNoon(quiet, newCounters(1000, 1, 1)), nil, 10 * time.Minute, "critical, 9 deadlocks, usually 0", "9 deadlocks"},
+		{"deadlocks", FakeIssues{}, deadlocked, nil, 10 * time.Minute, "warning, 9 deadlocks, usually 0", "9 deadlocks"},
 		{"an alarm of something that began before", FakeIssues{}, historyAroundNoon(quiet, quiet), []alarm.Alarm{before}, 10 * time.Minute, "OK, no new errors, the database got no worse", ""},
 		{"an alarm", FakeIssues{}, historyAroundNoon(quiet, quiet), []alarm.Alarm{blocked}, 10 * time.Minute, "critical, 3 sessions wait", "3 sessions wait. Detected"},
 	} {
@@ -75,7 +76,7 @@ func TestFollowUpReportsErrorsAndAlarmsSinceChange(t *testing.T) {
 			s, _ := newAppFixture(t)
 			s.Tools.Apps[0].Issues, s.Tools.Trends = &tt.issues, &FakeTrends{History: tt.history}
 			r := approval.Request{ID: 12, Command: "migrate up", EncodedCall: "migrate up orders", State: approval.Succeeded, Target: Orders, Requester: Ana.Person.ID, StartedAt: Noon, EndedAt: Noon}
-			f, ok := s.Tools.FindProblemsSinceChange(t.Context(), r, alarm.State{
+			f, ok := s.Tools.FindProblemsSinceChange(t.Context(), r, noChange, alarm.State{
 				ReadAt: Noon.Add(tt.after), Open: []alarm.Incident{{Alarms: tt.alarms}},
 			})
 			line := answer.View{Parts: []answer.Part{{Section: &f.CardSection}}}.FormatText()
@@ -95,7 +96,7 @@ func TestFollowUpCheckSkipsOtherAppsAndReadOnlyCommands(t *testing.T) {
 	s, _ := newAppFixture(t)
 	r := approval.Request{Command: "deploy rollback", State: approval.Succeeded, Target: Orders, EndedAt: Noon, Plan: []byte(`{"app":"admin"}`)}
 	s.Tools.Apps[0].Issues = &FakeIssues{}
-	if f, ok := s.Tools.FindProblemsSinceChange(t.Context(), r, alarm.State{ReadAt: Noon}); ok {
+	if f, ok := s.Tools.FindProblemsSinceChange(t.Context(), r, noChange, alarm.State{ReadAt: Noon}); ok {
 		t.Errorf("follow-up = %+v, want none for another application", f)
 	}
 	r.Command = "migrate status"

@@ -2,9 +2,9 @@ package incidents
 
 import (
 	"context"
+	"slices"
 	"time"
 
-	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -17,9 +17,14 @@ import (
 // maxDelayAfterChange is how long after a change new failures are mentioned together with it.
 const maxDelayAfterChange = 10 * time.Minute
 
-// NewChangeFinder finds migrations, releases and statements that dbbot has run, or else a migration of a watched
-// tool. It returns nil without a reader.
-func NewChangeFinder(reader requests.RequestReader, records task.Store) load.ChangeFinder {
+// ReleaseLister lists the recorded releases of all applications. It asks no external service.
+type ReleaseLister interface {
+	ListRecentReleases(ctx context.Context, now time.Time) ([]DatabaseChange, error)
+}
+
+// NewChangeFinder finds the last change that dbbot has made, or else a migration of a watched tool. It offers the undo
+// of a request only if nothing has followed it. It returns nil without a reader.
+func NewChangeFinder(reader requests.RequestReader, records task.Store, releases ReleaseLister) load.ChangeFinder {
 	if reader == nil {
 		return nil
 	}
@@ -34,7 +39,7 @@ func NewChangeFinder(reader requests.RequestReader, records task.Store) load.Cha
 			return "", nil
 		}
 		if last := findLastChange(recent, before); last.ID != 0 {
-			return "request " + last.ID.String(), requests.SuggestUndo(last)
+			return describeRequestBefore(ctx, last, before, records, releases)
 		}
 
 		record, err := watched.ReadRecord(ctx, records, database)
@@ -46,11 +51,29 @@ func NewChangeFinder(reader requests.RequestReader, records task.Store) load.Cha
 	}
 }
 
+// describeRequestBefore also names what has followed the request until a time. It names nothing if that is unknown.
+func describeRequestBefore(
+	ctx context.Context, r approval.Request, before time.Time, records task.Store, releases ReleaseLister,
+) (name string, undo *ops.Suggestion) {
+	released, err := releases.ListRecentReleases(ctx, before)
+	history := ChangeHistory{Releases: released}
+	if err != nil || history.ReadRecords(ctx, records, r.Target.Database) != nil {
+		return "", nil // the failures are worth showing without it
+	}
+
+	name = "request " + r.ID.String()
+	for _, later := range slices.Backward(history.listLaterChanges(r)) {
+		if later.At.Before(before) {
+			return later.Name + ", which followed " + name, nil
+		}
+	}
+	return name, requests.SuggestUndo(r)
+}
+
 func findLastChange(succeeded []approval.Request, before time.Time) (last approval.Request) {
 	lastEnd := before.Add(-maxDelayAfterChange)
 	for _, r := range succeeded {
-		isChange := NeedsFollowUp(r) || r.Command == command.RunInfo.Path
-		if isChange && r.StartedAt.Before(before) && r.EndedAt.After(lastEnd) {
+		if mayCauseFailures(r) && r.StartedAt.Before(before) && r.EndedAt.After(lastEnd) {
 			last = r
 			lastEnd = r.EndedAt
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/dbbot/dbbot/ops/platform/vercel"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/explain"
+	"github.com/dbbot/dbbot/ops/release"
 	"github.com/dbbot/dbbot/ops/trend"
 )
 
@@ -51,13 +52,22 @@ func RequestedChange(r approval.Request) DatabaseChange {
 	return change
 }
 
-// ReleasedChange returns the change that the live deployment has made. It began with the build, which may have migrated the database.
-func ReleasedChange(releases command.AppDeployments) DatabaseChange {
-	live, _ := releases.LiveDeployment()
-	return DatabaseChange{
-		App: releases.App.Name, Target: releases.App.Target, Name: answer.LiteralSpan(live.ShortName()),
-		StartedAt: live.CreatedAt, EndedAt: releases.LiveSince(),
-	}
+// ListReleasedChanges returns a change for each time that a deployment went live, the oldest first. It began with the
+// build, which may have migrated the database.
+func ListReleasedChanges(releases command.AppDeployments) []DatabaseChange {
+	return ops.Map(releases.ListPeriods(), func(period release.Period) DatabaseChange {
+		build := vercel.Deployment{ID: period.BuildID}
+		if i := releases.IndexOf(period.BuildID); i >= 0 {
+			build = releases.Builds[i]
+		}
+		return DatabaseChange{
+			App:       releases.App.Name,
+			Target:    releases.App.Target,
+			Name:      answer.LiteralSpan(build.ShortName()),
+			StartedAt: build.CreatedAt,
+			EndedAt:   period.StartedAt,
+		}
+	})
 }
 
 // ReadStatementCosts reads what the statements of a database have cost until now. It returns an error if the extension is missing.

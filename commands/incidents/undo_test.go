@@ -26,7 +26,7 @@ func TestFollowUpAndAlarmOfferUndoOfBlamedMigration(t *testing.T) {
 		later := r.EndedAt.Add(2 * time.Minute)
 		issue := sentry.Issue{Title: "TypeError", Level: "error", EventCount: 99}
 		s.Tools.Apps[0].Issues = &FakeIssues{Issues: []sentry.Issue{issue}}
-		followUp, _ := s.Tools.FindProblemsSinceChange(t.Context(), r, alarm.State{ReadAt: later})
+		followUp, _ := s.Tools.FindProblemsSinceChange(t.Context(), r, noChange, alarm.State{ReadAt: later})
 		text := strings.Join(ListButtons(*followUp.ThreadView), "\n")
 		if strings.Contains(text, "undo 12 orders") != canUndo {
 			t.Errorf("want an undo: %t, in:\n%s", canUndo, text)
@@ -35,7 +35,7 @@ func TestFollowUpAndAlarmOfferUndoOfBlamedMigration(t *testing.T) {
 		status := HealthyStatus(Orders)
 		refused := postgres.StatementCheck{Query: "SELECT 1", Error: "division by zero"}
 		status.Failures.Statements = []postgres.StoppedStatement{{StatementCheck: refused}}
-		findChange := incidents.NewChangeFinder(listedRequests{list: []approval.Request{r}}, nil)
+		findChange := incidents.NewChangeFinder(listedRequests{list: []approval.Request{r}}, nil, listedReleases{})
 		status.Failures.Change, status.Failures.Undo = findChange(t.Context(), "orders", later)
 		failing, _ := ops.Find(s.Tools.ObserveStatus(status), func(p problem.Problem) bool {
 			return p.Kind == problem.StatementsFailing

@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/watched"
 	"github.com/dbbot/dbbot/ops/platform/sentry"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
@@ -254,6 +255,14 @@ func (s SchemaHistory) DescribeMigrationBehindError(message string) answer.Text 
 		return nil
 	}
 	return answer.Textf("%v %s", answer.LiteralName(migration), effect)
+}
+
+// IsErrorExplainedByRequest reports whether a request has run or undone the migration that explains an error.
+func (s SchemaHistory) IsErrorExplainedByRequest(message string, id approval.RequestID) bool {
+	migration, _, isKnown := s.findMigrationBehindError(message)
+	return isKnown && slices.ContainsFunc(s.migrations.RecordedSteps, func(step migrate.RecordedStep) bool {
+		return step.Name == migration && step.Request == int64(id)
+	})
 }
 
 // missingObjectPattern matches the missing object in an error message, with its table or the table's alias in the query: "column

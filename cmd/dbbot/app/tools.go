@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/cmd/dbbot/state"
 	"github.com/dbbot/dbbot/cmd/dbbot/version"
+	"github.com/dbbot/dbbot/bot/clock"
 	"github.com/dbbot/dbbot/commands"
 	"github.com/dbbot/dbbot/commands/causes/errorfacts"
 	"github.com/dbbot/dbbot/commands/command"
@@ -70,7 +71,8 @@ func (a *App) newServices(cfg config.Config) commands.Services {
 	}
 
 	meter := load.NewMeter(a.reader, s.Trends)
-	meter.FindChange = incidents.NewChangeFinder(s.Requests, s.TaskRecords)
+	releaseRecords := clock.ReleaseRecords{Apps: s.Apps, Store: s.TaskRecords}
+	meter.FindChange = incidents.NewChangeFinder(s.Requests, s.TaskRecords, releaseRecords)
 	s.Readers = databases.NewReaders(a.reader, meter, a.log)
 	return s
 }

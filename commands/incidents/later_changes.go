@@ -1,0 +1,130 @@
+package incidents
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/watched"
+	"github.com/dbbot/dbbot/ops/release"
+	"github.com/dbbot/dbbot/ops/task"
+)
+
+// LaterChange has followed a request on the same database. Problems that begin after it do not count for the request.
+type LaterChange struct {
+	Name string    // such as "release 9115cc1"; empty in the zero value, which means that nothing has followed
+	At   time.Time // from when it may have had an effect
+
+	mayHaveUnknownPredecessors bool
+}
+
+// precedes reports whether the change may have caused what began at a time. Sentry reports whole seconds.
+func (lc LaterChange) precedes(at time.Time) bool {
+	return lc.Name != "" && !at.Before(lc.At.Truncate(time.Second))
+}
+
+// ChangeHistory has what has recently happened to a database.
+type ChangeHistory struct {
+	Succeeded []approval.Request // may include other databases
+	Releases  []DatabaseChange   // of applications; may include other databases
+	Watched   watched.Record
+	Gate      release.Gate // the commit statuses, for releases outside Vercel
+}
+
+// ReadRecords sets Watched and Gate. It does nothing if the store is nil.
+func (ch *ChangeHistory) ReadRecords(ctx context.Context, store task.Store, database string) (err error) {
+	if store == nil {
+		return nil
+	}
+
+	gates, gatesErr := release.Records.Read(ctx, store, database)
+	ch.Gate = gates.Value.Gates[release.StatusGate]
+	ch.Watched, err = watched.ReadRecord(ctx, store, database)
+	return errors.Join(gatesErr, err)
+}
+
+// FindNextChange returns the first change after a request, or the zero value.
+func (ch *ChangeHistory) FindNextChange(r approval.Request) LaterChange {
+	later := ch.listLaterChanges(r)
+	if len(later) == 0 {
+		return LaterChange{}
+	}
+
+	next := later[0]
+	if slices.ContainsFunc(later, func(c LaterChange) bool { return c.mayHaveUnknownPredecessors }) {
+		next.At = r.EndedAt
+	}
+	return next
+}
+
+// listLaterChanges returns the oldest change first. It omits the request's own release.
+func (ch *ChangeHistory) listLaterChanges(r approval.Request) []LaterChange {
+	later := ch.listLaterReleases(r)
+	for _, other := range ch.Succeeded {
+		isLater := other.Target == r.Target && other.EndedAt.After(r.EndedAt)
+		if isLater && mayCauseFailures(other) && !HasBuiltIndex(other) {
+			later = append(later, LaterChange{Name: "request " + other.ID.String(), At: other.StartedAt})
+		}
+	}
+
+	for _, change := range ch.Watched.Changes {
+		// A migration that dbbot sees right after a deployment belongs to it.
+		if at := change.SeenAt.Add(-watched.NoticeDelay); at.After(r.EndedAt) {
+			later = append(later, LaterChange{Name: change.Describe(), At: at})
+		}
+	}
+
+	slices.SortStableFunc(later, func(a, b LaterChange) int { return a.At.Compare(b.At) })
+	return later
+}
+
+func (ch *ChangeHistory) listLaterReleases(r approval.Request) (later []LaterChange) {
+	change := RequestedChange(r)
+	all := ops.Filter(ch.Releases, func(d DatabaseChange) bool { return d.Target == r.Target })
+	for _, released := range all {
+		if released.EndedAt.After(r.EndedAt) && !isOwnRelease(released, change, all) {
+			later = append(later, LaterChange{Name: "release " + released.Name.Text, At: released.EndedAt})
+		}
+	}
+
+	// The gate remembers only its newest commit.
+	if len(all) == 0 && ch.Gate.ReleasedAt.After(r.EndedAt) && !strings.HasPrefix(ch.Gate.Released, change.Name.Text) {
+		later = append(later, LaterChange{
+			Name:                       "release " + migrate.Commit{ID: ch.Gate.Released}.ShortID(),
+			At:                         ch.Gate.ReleasedAt,
+			mayHaveUnknownPredecessors: true,
+		})
+	}
+	return later
+}
+
+// isOwnRelease is true for a release of the change's commit. Without an earlier one, it is also true for the first
+// release of an application if its build has waited for the change.
+func isOwnRelease(released, change DatabaseChange, all []DatabaseChange) bool {
+	if released.Name.Text == change.Name.Text {
+		return true
+	}
+
+	isEarlierOwn := func(other DatabaseChange) bool {
+		mayBeOwn := other.Name.Text == change.Name.Text || other.EndedAt.After(change.StartedAt)
+		return other.App == released.App && other.EndedAt.Before(released.EndedAt) && mayBeOwn
+	}
+	return released.Overlaps(change) && !slices.ContainsFunc(all, isEarlierOwn)
+}
+
+// liveDataCommands change the live database, but have no follow-up.
+var liveDataCommands = []string{
+	command.RunInfo.Path, command.UndoInfo.Path, command.RestoreRowsInfo.Path,
+	command.RestoreOverInfo.Path, command.RestoreUndoInfo.Path, command.RewindLiveInfo.Path,
+}
+
+// mayCauseFailures reports whether a request that has succeeded has changed the live code, schema or data.
+func mayCauseFailures(r approval.Request) bool {
+	return NeedsFollowUp(r) || slices.Contains(liveDataCommands, r.Command)
+}
