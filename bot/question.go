@@ -33,7 +33,9 @@ func (i *interaction) authoriseAndAnswer(call command.BoundCall, parseErr error)
 	guess, isGuess := errors.AsType[parse.RefusedGuess](err)
 	switch {
 	case guess.IsComplaint:
-		return i.answerWithProblemsOrRefuse(err)
+		return i.answerWithProblemsOrRefuse(guess.Status, ops.Unknown, err)
+	case guess.IsAmbiguous:
+		return i.refuseAmbiguousSentence(guess.Status, err)
 	case isGuess, errors.Is(err, parse.ErrUnclearSentence):
 		return i.refuseSentence(err)
 	case err != nil:
@@ -47,10 +49,24 @@ func (i *interaction) authoriseAndAnswer(call command.BoundCall, parseErr error)
 	return result, err
 }
 
-// answerWithProblemsOrRefuse puts the status before the refusal of a complaint, if the status has a problem.
-func (i *interaction) answerWithProblemsOrRefuse(refusal error) (questionAnswer, error) {
-	status, err := i.authoriseAndAnswer(i.bot.Commands.Bind(statusCall))
-	if err != nil || status.view.Short == nil || status.view.Verdict() < ops.Warning {
+// refuseAmbiguousSentence puts the status first if it has a critical problem. It wakes no database otherwise.
+func (i *interaction) refuseAmbiguousSentence(call ops.CommandCall, refusal error) (questionAnswer, error) {
+	withProblem, err := i.refuseSentence(refusal)
+	if err != nil {
+		return questionAnswer{}, err
+	}
+	if status, err := i.answerWithProblemsOrRefuse(call, ops.Critical, refusal); err == nil {
+		return status, nil
+	}
+	return withProblem, nil
+}
+
+// answerWithProblemsOrRefuse puts a status before the refusal of a sentence, if the status has at least this severity.
+func (i *interaction) answerWithProblemsOrRefuse(
+	call ops.CommandCall, severity ops.Severity, refusal error,
+) (questionAnswer, error) {
+	status, err := i.authoriseAndAnswer(i.bot.Commands.Bind(call))
+	if err != nil || status.view.Short == nil || max(status.view.Verdict(), status.view.Short.Severity) < severity {
 		return questionAnswer{}, refusal
 	}
 
@@ -210,14 +226,15 @@ func (i *interaction) requireQuestion(call command.BoundCall, parseErr error) (c
 
 func (i *interaction) runQuestion(call command.BoundCall, asker command.Asker, targets []ops.Target) (answer.View, error) {
 	activity := "working on it"
-	if len(targets) > 0 {
-		activity = "reading " + command.NameDatabases(ops.Map(targets, func(t ops.Target) string { return t.Database }))
+	awaited := ops.PreferDatabases(targets, call.Call.ComplaintDatabases)
+	if len(awaited) > 0 {
+		activity = "reading " + command.NameDatabases(parse.DatabaseNames(awaited))
 	}
 
 	if i.canSendFiles {
 		asker.SendFile = i.sendFileToAsker
 	}
-	asker.PartialAnswer = command.NewPartialAnswer(targets)
+	asker.PartialAnswer = command.NewPartialAnswer(awaited)
 	defer i.showProgress(asker.PartialAnswer, answer.Textf("%s %s. The answer follows.", WaitingText, activity))()
 
 	read := func() (answer.View, error) { return call.Answer(i.ctx, asker, targets) }

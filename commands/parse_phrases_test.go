@@ -75,7 +75,8 @@ func TestCommandAliasesRunQuestionsButOnlySuggestChanges(t *testing.T) {
 var ordinarySentences = map[string][]string{
 	"status": {
 		"500s everywhere", "500 errors", "all requests time out", "anything wrong with the database?", "checkout is stuck", "everything hangs", "high cpu", "is it the database?", "is it us?",
-		"is prod ok", "is the db ok", "jobs are slow", "load is high", "pages load slowly", "queries are hanging", "queries hang", "requests time out", "the api is slow since 10 minutes",
+		"is the db ok", "jobs are slow", "load is high", "pages load slowly", "queries are hanging", "queries hang",
+		"requests time out", "the api is slow since 10 minutes",
 		"the app hangs", "the app is stuck", "the db is dying", "the job queue is slow", "the migration is stuck", "we get timeouts", "why are requests timing out", "nothing works", "it’s broken",
 		"the website is not loading", "site dwn", "upstream request timeout", "400 bad request", "alter table hangs", "customers complain", "costumers cant pay", "help everything is on fire", "we are getting 502s", "502 bad gateway", "service unavailable", "api latency spike", "login fails", "is there a problem with the db", "ResourceRequest timed out",
 		"connection pool exhausted", "pool timeout",
@@ -140,6 +141,7 @@ var ordinarySentences = map[string][]string{
 	"restore yesterday orders":         {"restore yesterday's orders", "restore orders from yesterday"},
 	"restore last-release orders":      {"restore orders from before the release", "bring back orders as it was before our last deploy"},
 	"restore last-release over orders": {"restore before the release over orders"},
+	"status orders":                    {"is prod ok", "is production ok?"},
 	"locks orders":                     {"what is blocking orders"},
 	"tables users orders":              {"tables users orders", "tables orders users", "describe the users table in orders", `\d users orders`},
 	"tables customers orders":          {"tables customers orders", "how many rows does customers have in orders"},

@@ -18,6 +18,9 @@ type CommandCall struct {
 
 	IsComplaint bool `json:"complaint,omitempty"` // the person typed that something does not work, instead of this question
 	IsGuessed   bool `json:"guessed,omitempty"`   // the person typed a sentence, which may mean something else
+
+	// ComplaintDatabases are those that a complaint is about. It is empty if that may be any database.
+	ComplaintDatabases []string `json:"about,omitempty"`
 }
 
 // Args maps the declared name of an argument to its value: a string, an int, or a []string for several databases.

@@ -2,7 +2,10 @@
 // Slack and imports only lazyregexp of our packages. Start with ops.go.
 package ops
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // Risk says how much damage a command can do. The policy has rules for each risk.
 type Risk string
@@ -55,6 +58,15 @@ type Person struct {
 type Target struct {
 	Database    string
 	Environment string
+}
+
+// PreferDatabases returns the targets with these names, or all targets if none has such a name.
+func PreferDatabases(targets []Target, names []string) []Target {
+	preferred := Filter(targets, func(t Target) bool { return slices.Contains(names, t.Database) })
+	if len(preferred) == 0 {
+		return targets
+	}
+	return preferred
 }
 
 func (t Target) IsProduction() bool {

@@ -114,6 +114,8 @@ type Asker struct {
 	HasComplained bool     // typed that something does not work, instead of a command or a question
 	IsGuessed     bool     // typed a sentence, from which dbbot has guessed the command
 	Groups        []string // the policy's groups to which the person certainly belongs
+	// ComplaintDatabases are those that the complaint is about. It is empty if that may be any database.
+	ComplaintDatabases []string
 	// WantsOnlyProblems replaces the answer by one line about a critical problem. It is empty if there is none.
 	WantsOnlyProblems bool
 	// PartialAnswer takes the reports that are ready before the whole answer. It may be nil.

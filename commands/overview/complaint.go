@@ -8,12 +8,25 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/databases"
+	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
 func (t Tools) readStatuses(ctx context.Context, targets []ops.Target) []postgres.Status {
 	return ops.MapParallel(targets, func(target ops.Target) postgres.Status { return t.ReadStatus(ctx, target.Database) })
+}
+
+// limitToComplaint leaves out the databases that a complaint is not about. Whoever may read only others gets those.
+func limitToComplaint(asker command.Asker, targets []ops.Target) (chosen []ops.Target, notes []answer.Text) {
+	chosen = ops.PreferDatabases(targets, asker.ComplaintDatabases)
+	others := ops.Filter(targets, func(target ops.Target) bool { return !slices.Contains(chosen, target) })
+	if len(others) == 0 {
+		return chosen, nil
+	}
+
+	names := command.NameDatabases(parse.DatabaseNames(others))
+	return chosen, answer.NonEmptyLines("Not included: " + names + ". For another database, add its name.")
 }
 
 // answerComplaint is never green: the problem exists, even if dbbot does not find it.

@@ -78,6 +78,10 @@ func (t Tools) answerWithProblems(
 	if len(targets) == 0 && (asker.HasComplained || path != command.HelpInfo.Path && path != command.WhoamiInfo.Path) {
 		checked = ops.Filter(t.Targets, func(target ops.Target) bool { return asker.IsAllowed(ops.RiskRead, target) })
 	}
+	checked, leftOutNotes := limitToComplaint(asker, checked)
+	if len(targets) > 0 {
+		targets = checked
+	}
 	t = t.withRecords(ctx, checked)
 
 	var reports []command.Report
@@ -119,7 +123,7 @@ func (t Tools) answerWithProblems(
 	if asker.HasComplained && (view.Verdict() == ops.OK || path == command.StatusInfo.Path) {
 		view = answerComplaint(view, statuses)
 	}
-	return view, nil
+	return view.WithNotes(leftOutNotes...), nil
 }
 
 // addProblems puts each problem where it belongs in an answer. The question reads the present state of ownTopics.

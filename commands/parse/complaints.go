@@ -67,6 +67,32 @@ func (c CommandSet) reportsTrouble(words []Word, matches []phraseMatch) bool {
 	return hasFailureWord(texts) || meansStatus && !containsAny(texts, healthWords) || complainsAboutFeature(words, matches)
 }
 
+// listComplaintDatabases returns the databases that a sentence names. If it names none, it is about production, the
+// channel's database and the applications that it names. The result is empty if no database is left out.
+func (c CommandSet) listComplaintDatabases(words []Word) []string {
+	var named, ofApps []ops.Target
+	for _, w := range words[:min(len(words), maxCorrectedWords)] {
+		named = append(named, c.databasesInEnvironment(w)...)
+		if target, isDatabase := c.findDatabase(w); isDatabase {
+			named = append(named, target)
+		} else if app, isApp := c.findApp(w); isApp {
+			ofApps = append(ofApps, app.Target)
+		}
+	}
+
+	hasProduction := slices.ContainsFunc(c.databases, ops.Target.IsProduction)
+	chosen := ops.Filter(c.databases, func(t ops.Target) bool {
+		if len(named) > 0 {
+			return slices.Contains(named, t)
+		}
+		return !hasProduction || t.IsProduction() || t.Database == c.defaultDatabase || slices.Contains(ofApps, t)
+	})
+	if len(chosen) == len(c.databases) {
+		return nil
+	}
+	return DatabaseNames(chosen)
+}
+
 // featureWords name things that dbbot cannot do, and says so. Applications have features of the same names.
 var featureWords = strings.Fields("access clone copy credentials csv export password pause reset upgrade url")
 
@@ -89,7 +115,19 @@ func plainTexts(words []Word) []string {
 
 var allFailureWords = slices.Concat(failureWords, troubleWords, impossibleWords, []string{"isnt", "why"})
 
-func hasFailureWord(texts []string) bool { return containsAny(texts, allFailureWords) }
+func hasFailureWord(texts []string) bool {
+	return containsAny(texts, allFailureWords) || saysNothingWorks(texts)
+}
+
+// saysNothingWorks is true for "nothing loads" and "nothing is working", but not for "nothing to migrate".
+func saysNothingWorks(texts []string) bool {
+	i := slices.Index(texts, "nothing")
+	if i < 0 {
+		return false
+	}
+	next, _ := ops.Find(texts[i+1:], func(text string) bool { return text != "is" && text != "will" })
+	return slices.Contains(customerActions, next)
+}
 
 func containsAny(texts, list []string) bool {
 	return slices.ContainsFunc(texts, func(text string) bool { return slices.Contains(list, text) })

@@ -29,8 +29,10 @@ func markGuess(bound command.BoundCall, marks ops.CommandCall) command.BoundCall
 	}
 
 	bound.Call.IsComplaint, bound.Call.IsGuessed = marks.IsComplaint, marks.IsGuessed
+	bound.Call.ComplaintDatabases = marks.ComplaintDatabases
 	bound.Answer = func(ctx context.Context, asker command.Asker, targets []ops.Target) (answer.View, error) {
 		asker.HasComplained, asker.IsGuessed = marks.IsComplaint, marks.IsGuessed
+		asker.ComplaintDatabases = marks.ComplaintDatabases
 		return response(ctx, asker, targets)
 	}
 	return bound
@@ -40,6 +42,9 @@ func markGuess(bound command.BoundCall, marks ops.CommandCall) command.BoundCall
 type RefusedGuess struct {
 	error
 	IsComplaint bool // the sentence says that something does not work
+	IsAmbiguous bool // the sentence may mean several commands
+
+	Status ops.CommandCall // of the databases that the sentence is about
 }
 
 func (r RefusedGuess) Unwrap() error { return r.error }
@@ -51,12 +56,18 @@ func (c CommandSet) markRefusedGuess(words []Word, allMatches []phraseMatch, ref
 	isTyped := beginsWithGroup || len(matches) > 0 && c.beginsWithCommand(words, allMatches, matches[0].Path)
 	asksQuestion := len(matches) > 0 && !matches[0].IsChange && matches[0].explanation == "" && !isTyped
 	complains := hasFailureWord(plainTexts(words)) && c.reportsTrouble(words, allMatches)
-	switch {
-	case !c.isSentence(words, allMatches):
-	case complains:
-		return RefusedGuess{error: refusal, IsComplaint: true}
-	case asksQuestion && !errors.Is(refusal, ErrUnclearSentence):
-		return RefusedGuess{error: refusal}
+	isAmbiguous := errors.Is(refusal, errSeveralMeanings) && !isTyped
+	isGuess := complains || isAmbiguous || (asksQuestion && !errors.Is(refusal, ErrUnclearSentence))
+	if !isGuess || !c.isSentence(words, allMatches) {
+		return refusal
 	}
-	return refusal
+
+	status := command.StatusInfo.Call()
+	if names := c.listComplaintDatabases(words); len(names) > 0 {
+		status = command.StatusInfo.DatabaseCall(names[0])
+		if len(names) > 1 {
+			status.Args[command.RequiredDatabaseArg.Name] = names
+		}
+	}
+	return RefusedGuess{error: refusal, IsComplaint: complains, IsAmbiguous: isAmbiguous, Status: status}
 }

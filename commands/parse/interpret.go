@@ -40,6 +40,9 @@ func (c CommandSet) interpretMatches(words []Word, matches []phraseMatch) (comma
 	}
 
 	marks := ops.CommandCall{IsComplaint: c.reportsTrouble(words, matches), IsGuessed: c.isSentence(words, matches)}
+	if marks.IsComplaint {
+		marks.ComplaintDatabases = c.listComplaintDatabases(words)
+	}
 	return markGuess(bound, marks), nil
 }
 
@@ -187,6 +190,8 @@ func (c CommandSet) bestMatches(matches []phraseMatch) (best []phraseMatch) {
 	return best
 }
 
+var errSeveralMeanings = errors.New("the words may mean several commands")
+
 // ambiguousWordsError offers a button for each command that the words may mean. dbbot never makes a change on a guess.
 func (c CommandSet) ambiguousWordsError(words []Word, candidates []phraseMatch) error {
 	environment := slices.IndexFunc(words, func(w Word) bool { return len(c.databasesInEnvironment(w)) > 0 })
@@ -196,6 +201,8 @@ func (c CommandSet) ambiguousWordsError(words []Word, candidates []phraseMatch) 
 	err := &ops.Error{Message: fmt.Sprintf("“%s” may mean several things.", FormatTypedWords(words))}
 	if len(candidates) == 1 {
 		err.Message = "dbbot does not request a change on a guess."
+	} else {
+		err.Cause = errSeveralMeanings
 	}
 	var lines []string
 	for _, r := range candidates {

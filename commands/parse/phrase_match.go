@@ -7,6 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 )
 
@@ -77,6 +78,7 @@ func (c CommandSet) findMatches(words []Word) (matches []phraseMatch) {
 		if r, ok := p.matchWords(words, stems, isTypo); ok {
 			r.Command = c.commands[p.commandIndex]
 			r.score += c.targetScoreBonus(r)
+			r.RemainingWords = append(r.RemainingWords, c.listEnvironmentsInPhrase(r)...)
 			if r.isExact {
 				r.score++
 			}
@@ -88,6 +90,17 @@ func (c CommandSet) findMatches(words []Word) (matches []phraseMatch) {
 		return cmp.Or(cmp.Compare(b.score, a.score), cmp.Compare(a.startIndex, b.startIndex))
 	})
 	return matches
+}
+
+// listEnvironmentsInPhrase returns the words of a phrase that also choose the production databases: "is prod ok".
+func (c CommandSet) listEnvironmentsInPhrase(m phraseMatch) []Word {
+	if m.isPath || !m.HasArg(command.DatabasesArg) {
+		return nil
+	}
+	words := ops.Map(strings.Fields(m.text), func(text string) Word { return Word{Text: text} })
+	return ops.Filter(words, func(w Word) bool {
+		return slices.ContainsFunc(c.databasesInEnvironment(w), ops.Target.IsProduction)
+	})
 }
 
 // findPhrases returns the indexes of the phrases that have only these stems, in the order of the phrase table.
