@@ -117,7 +117,7 @@ func (b *Bot) AnswerQuestionPrivately(ctx context.Context, in Invocation) {
 
 // buildPrivateAnswer runs a question, and stores its answer for its buttons.
 func (i *interaction) buildPrivateAnswer(in *Invocation) (chat.Post, error) {
-	result, err := i.authoriseAndAnswer(i.bot.parseInvocation(in))
+	result, err := i.authoriseAndAnswer(i.parseWithAlert(in))
 	if err != nil {
 		return chat.Post{}, err
 	}
@@ -244,11 +244,7 @@ func isAnswerButton(name string) bool {
 func (b *Bot) parseInvocation(in *Invocation) (command.BoundCall, error) {
 	if in.parsed == nil {
 		in.parsed = new(parseResult)
-		commands := b.Commands
-		if b.CommandsIn != nil {
-			commands = b.CommandsIn(in.Location.Channel)
-		}
-
+		commands := b.listCommandsIn(in.Location.Channel)
 		if in.Call.IsZero() {
 			in.parsed.BoundCall, in.parsed.err = parseMessage(commands, in.Text, in.Forwarded)
 		} else {
@@ -256,6 +252,13 @@ func (b *Bot) parseInvocation(in *Invocation) (command.BoundCall, error) {
 		}
 	}
 	return in.parsed.BoundCall, in.parsed.err
+}
+
+func (b *Bot) listCommandsIn(channel string) Commands {
+	if b.CommandsIn == nil {
+		return b.Commands
+	}
+	return b.CommandsIn(channel)
 }
 
 // acceptFunc stores or decides an action. afterAck does the rest of the work; nil if nothing is left.

@@ -112,6 +112,13 @@ func (b *botFixture) ParseLine(words string) (command.BoundCall, error) {
 	return call, nil
 }
 
+func (b *botFixture) BindErrorOfMessage(_, message string) (command.BoundCall, error) {
+	if call, err := b.ParseLine(message); err == nil && call.Path == command.CauseInfo.Path {
+		return call, nil
+	}
+	return command.BoundCall{}, parse.ErrNoErrorInMessage
+}
+
 func (b *botFixture) Bind(call ops.CommandCall) (command.BoundCall, error) {
 	return b.ParseLine(command.FormatCall(call))
 }
@@ -242,6 +249,9 @@ type fakeDirectory struct {
 	externalChannels map[string]bool     // channels that another organisation reads
 	hidesChannelInfo bool                // Slack does not say who reads a channel
 	members          map[string][]string // of a channel
+	alert            string              // begins every thread; empty if a person has begun them
+	alertErr         error
+	alertReads       int
 }
 
 func newFakeDirectory() *fakeDirectory {
@@ -285,6 +295,11 @@ func (f *fakeDirectory) FetchRoster(ctx context.Context, usergroup string) ([]st
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.rosters[usergroup], err
+}
+
+func (f *fakeDirectory) FetchAlert(context.Context, chat.Location) (text string, isAlert bool, err error) {
+	f.alertReads++
+	return f.alert, f.alert != "", f.alertErr
 }
 
 // ListChannelMembers says that everybody is in every channel, unless the test names the members.

@@ -20,6 +20,8 @@ import (
 type Commands interface {
 	// ParseLine parses a line that somebody typed.
 	ParseLine(line string) (command.BoundCall, error)
+	// BindErrorOfMessage explains the error in somebody else's message, or returns parse.ErrNoErrorInMessage.
+	BindErrorOfMessage(typed, message string) (command.BoundCall, error)
 	// Bind finds the command of a call that is data already.
 	Bind(call ops.CommandCall) (command.BoundCall, error)
 }

@@ -36,7 +36,7 @@ func (i *interaction) authoriseAndAnswer(call command.BoundCall, parseErr error)
 		return i.answerWithProblemsOrRefuse(guess.Status, ops.Unknown, err)
 	case guess.IsAmbiguous:
 		return i.refuseAmbiguousSentence(guess.Status, err)
-	case isGuess, errors.Is(err, parse.ErrUnclearSentence):
+	case isGuess, errors.Is(err, parse.ErrUnclearSentence), errors.Is(err, parse.ErrNoErrorInMessage):
 		return i.refuseSentence(err)
 	case err != nil:
 		return questionAnswer{}, err

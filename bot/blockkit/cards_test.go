@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/policy"
@@ -95,6 +96,10 @@ type fakeCommands struct{ *singleRequestFake }
 
 func (f fakeCommands) ParseLine(words string) (command.BoundCall, error) {
 	return f.singleRequestFake.Find(words)
+}
+
+func (fakeCommands) BindErrorOfMessage(string, string) (command.BoundCall, error) {
+	return command.BoundCall{}, parse.ErrNoErrorInMessage
 }
 
 func (f fakeCommands) Bind(ops.CommandCall) (command.BoundCall, error) {

@@ -24,6 +24,8 @@ type Directory interface {
 	FetchRoster(ctx context.Context, usergroup string) (users []string, err error)
 	IsExternallyShared(ctx context.Context, channel string) (bool, error)
 	ListChannelMembers(ctx context.Context, channel string) (users []string, err error)
+	// FetchAlert returns the text of a thread's first message, if another app has posted it.
+	FetchAlert(ctx context.Context, thread Location) (text string, isAlert bool, err error)
 }
 
 // Messenger posts and updates messages for everybody. An error tells the caller what to do: ErrDestinationGone,

@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/limits"
+	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/commands/problems"
 	"github.com/dbbot/dbbot/commands/weekly"
 	"github.com/dbbot/dbbot/ops"
@@ -109,6 +110,10 @@ func (s *schedulerFixture) newWatchedDatabase(target ops.Target) Database {
 		ObserveApp: func(context.Context) (problem.Problem, bool) { return problem.Problem{}, false },
 		Watches:    func(what problem.Kind) bool { return !slices.Contains(s.disabledAlarms, what) },
 	}
+}
+
+func (*schedulerFixture) BindErrorOfMessage(string, string) (command.BoundCall, error) {
+	return command.BoundCall{}, parse.ErrNoErrorInMessage
 }
 
 // ParseLine knows "backup now orders".

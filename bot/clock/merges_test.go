@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations"
+	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
@@ -23,6 +24,10 @@ import (
 
 // mergeCommands knows "migrate up orders".
 type mergeCommands struct{ planErr error }
+
+func (*mergeCommands) BindErrorOfMessage(string, string) (command.BoundCall, error) {
+	return command.BoundCall{}, parse.ErrNoErrorInMessage
+}
 
 func (m *mergeCommands) ParseLine(string) (command.BoundCall, error) {
 	call := ops.CommandCall{Path: "migrate up", Args: ops.Args{"database": "orders"}}

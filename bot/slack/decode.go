@@ -25,6 +25,7 @@ type ownIdentity struct {
 	grid       string // id of the organisation on Enterprise Grid; empty otherwise
 	appID      string // empty until the first hello
 	botUser    string // user id of the bot
+	botID      string // B…
 }
 
 type envelopeRefusal struct {
@@ -267,7 +268,7 @@ func decodeMessageToBot(
 		Text:           restoreEmoji(replaceNUL(textAfterOrBeforeMention(p.Text, self.botUser))),
 		Who:            self.personID(p.User, p.UserTeam, p.SourceTeam, p.Team, outer.TeamID),
 		IsEdit:         isEdit,
-		Forwarded:      decodeForwarded(p.Attachments),
+		Forwarded:      decodeForwarded(p.Attachments, self),
 		Location: chat.Location{
 			Team: self.team, Channel: p.Channel, IsDirectMessage: isDirectMessage(p.Channel), Thread: p.ThreadTimeStamp,
 		},

@@ -16,6 +16,7 @@ type Identity struct {
 	Enterprise    string // id of the organisation if the app is installed for all of it; empty otherwise
 	Grid          string // id of the organisation on Enterprise Grid; empty otherwise
 	BotUser       string
+	BotID         string   // some of its messages have only this id
 	Scopes        []string // granted to the bot token
 	MissingScopes []string // needed, but not granted
 }
@@ -81,6 +82,7 @@ func (c *Client) FetchIdentity(ctx context.Context) (Identity, error) {
 		}}
 	}
 	identity := Identity{Team: team, TeamName: ops.PrintableName(response.Team), BotUser: response.UserID, Grid: response.EnterpriseID}
+	identity.BotID = response.BotID
 	if isInstalledForOrganisation {
 		identity.Enterprise = response.EnterpriseID
 	}

@@ -1,39 +1,113 @@
 package slack
 
 import (
-	"cmp"
+	"context"
 	"encoding/json"
+	"errors"
+	"net/http"
+	"net/url"
 	"strings"
 
 	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/bot/chat"
+	"github.com/dbbot/dbbot/ops"
+
+	slackgo "github.com/slack-go/slack"
 )
 
-// maxForwardedRunes leaves room for the person's own words within the parser's limit.
-const maxForwardedRunes = 6000
-
-// decodeForwarded returns nil unless a message forwards another one, or links to one. Slack does not document the
-// flags. They are described in ColeMurray/background-agents#1143 and NousResearch/hermes-agent#96384.
-func decodeForwarded(raw json.RawMessage) *bot.ForwardedMessage {
-	var attachments []struct {
-		IsShare       bool   `json:"is_share"`
-		IsMessageLink bool   `json:"is_msg_unfurl"`
-		Text          string `json:"text"`
-		Fallback      string `json:"fallback"`
-	}
+// decodeForwarded returns nil unless a message forwards another one that dbbot has not written, or links to one. Slack
+// does not document the flags. They are described in ColeMurray/background-agents#1143 and
+// NousResearch/hermes-agent#96384.
+func decodeForwarded(raw json.RawMessage, self ownIdentity) *bot.ForwardedMessage {
+	var attachments []map[string]any
 	if json.Unmarshal(raw, &attachments) != nil { // the person's own words still count
 		return nil
 	}
 
-	var texts []string
+	var forwarded []any
 	for _, attachment := range attachments {
-		if attachment.IsShare || attachment.IsMessageLink {
-			texts = append(texts, cmp.Or(attachment.Text, attachment.Fallback))
+		isMessage := attachment["is_share"] == true || attachment["is_msg_unfurl"] == true
+		if isMessage && !isByDbbot(attachment, self.botUser, self.botID) {
+			forwarded = append(forwarded, attachment)
 		}
 	}
-	if len(texts) == 0 {
+	if len(forwarded) == 0 {
 		return nil
 	}
+	return &bot.ForwardedMessage{Text: extractText(forwarded)}
+}
 
-	text := []rune(restoreEmoji(replaceNUL(strings.Join(texts, "\n"))))
-	return &bot.ForwardedMessage{Text: string(text[:min(len(text), maxForwardedRunes)])}
+// isByDbbot is for a message, or for the attachment that forwards one.
+func isByDbbot(message map[string]any, botUser, botID string) bool {
+	for _, key := range []string{"user", "bot_id", "author_id"} {
+		if id, _ := message[key].(string); id != "" && (id == botUser || id == botID) {
+			return true
+		}
+	}
+	return false
+}
+
+// FetchAlert returns the text of a thread's first message, if another app has posted it. Errors are *ops.Error.
+func (c *Client) FetchAlert(ctx context.Context, thread chat.Location) (text string, isAlert bool, _ error) {
+	self, err := c.getOrFetchIdentity(ctx)
+	if err != nil {
+		return "", false, err
+	}
+
+	messages, err := c.fetchMessageAt(ctx, thread.Channel, thread.Thread)
+	switch {
+	case lacksUnrequestedScope(err):
+		return "", false, &ops.Error{Message: "dbbot has no access to the direct messages of groups.", Cause: err}
+	case err != nil:
+		return "", false, explainError("conversations.history", err)
+	case len(messages) == 0 || messages[0]["ts"] != thread.Thread:
+		return "", false, &ops.Error{Message: "Slack no longer has it."}
+	}
+
+	message := messages[0]
+	isByApp := message["bot_id"] != nil || message["subtype"] == "bot_message"
+	if !isByApp || isByDbbot(message, self.BotUser, self.BotID) {
+		return "", false, nil
+	}
+	return extractText(message), true, nil
+}
+
+// fetchMessageAt returns the newest message up to a timestamp, or none. It uses conversations.history, because Slack's
+// pages disagree on whether a bot may call conversations.replies in a channel. It avoids slack-go, which refuses a
+// whole message for one element that it does not know.
+func (c *Client) fetchMessageAt(ctx context.Context, channel, timestamp string) ([]map[string]any, error) {
+	form := url.Values{"channel": {channel}, "latest": {timestamp}, "inclusive": {"true"}, "limit": {"1"}}
+	address := c.config.APIURL + "conversations.history"
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, address, strings.NewReader(form.Encode()))
+	if err != nil {
+		return nil, err
+	}
+	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	request.Header.Set("Authorization", "Bearer "+c.config.BotToken.Reveal())
+
+	response, err := c.http.Do(request)
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+
+	switch response.StatusCode {
+	case http.StatusOK:
+	case http.StatusTooManyRequests:
+		return nil, &slackgo.RateLimitedError{RetryAfter: parseRetryAfter(response)}
+	default:
+		return nil, slackgo.StatusCodeError{Code: response.StatusCode, Status: response.Status}
+	}
+
+	var history struct {
+		slackgo.SlackResponse
+		Messages []map[string]any `json:"messages"`
+	}
+	if err := json.NewDecoder(response.Body).Decode(&history); err != nil {
+		return nil, err
+	}
+	if !history.Ok && history.Err() == nil {
+		return nil, errors.New("the answer is not ok")
+	}
+	return history.Messages, history.Err()
 }

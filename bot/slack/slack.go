@@ -221,7 +221,13 @@ func (c *Client) waitForIdentity(ctx context.Context) (ownIdentity, error) {
 		identity, err := c.FetchIdentity(ctx)
 		switch {
 		case err == nil:
-			return ownIdentity{team: identity.Team, enterprise: identity.Enterprise, grid: identity.Grid, botUser: identity.BotUser}, nil
+			return ownIdentity{
+				team:       identity.Team,
+				enterprise: identity.Enterprise,
+				grid:       identity.Grid,
+				botUser:    identity.BotUser,
+				botID:      identity.BotID,
+			}, nil
 		case ctx.Err() != nil:
 			return ownIdentity{}, nil
 		case isFatal(err):

@@ -70,12 +70,10 @@ func (c CommandSet) reportsTrouble(words []Word, matches []phraseMatch) bool {
 // listComplaintDatabases returns the databases that a sentence names. If it names none, it is about production, the
 // channel's database and the applications that it names. The result is empty if no database is left out.
 func (c CommandSet) listComplaintDatabases(words []Word) []string {
-	var named, ofApps []ops.Target
+	named := c.listNamedDatabases(words)
+	var ofApps []ops.Target
 	for _, w := range words[:min(len(words), maxCorrectedWords)] {
-		named = append(named, c.databasesInEnvironment(w)...)
-		if target, isDatabase := c.findDatabase(w); isDatabase {
-			named = append(named, target)
-		} else if app, isApp := c.findApp(w); isApp {
+		if app, isApp := c.findApp(w); isApp {
 			ofApps = append(ofApps, app.Target)
 		}
 	}
@@ -91,6 +89,18 @@ func (c CommandSet) listComplaintDatabases(words []Word) []string {
 		return nil
 	}
 	return DatabaseNames(chosen)
+}
+
+// listNamedDatabases returns the databases that a sentence names, directly or by their environment.
+func (c CommandSet) listNamedDatabases(words []Word) []ops.Target {
+	var named []ops.Target
+	for _, w := range words[:min(len(words), maxCorrectedWords)] {
+		named = append(named, c.databasesInEnvironment(w)...)
+		if target, isDatabase := c.findDatabase(w); isDatabase {
+			named = append(named, target)
+		}
+	}
+	return ops.Filter(c.databases, func(t ops.Target) bool { return slices.Contains(named, t) })
 }
 
 // featureWords name things that dbbot cannot do, and says so. Applications have features of the same names.

@@ -29,15 +29,21 @@ func (c CommandSet) bindPastedError(
 		return command.BoundCall{}, false, nil
 	}
 
-	call := ops.CommandCall{Path: command.CauseInfo.Path, Args: ops.Args{command.PastedErrorArg.Name: pasted.Text}}
-	if statement := FindSlowStatement(line); statement != "" {
-		call.Args[command.StatementArg] = statement
-	}
+	call := newCauseCall(line, pasted)
 	if target, isNamed := c.findDatabaseBesideError(line, leading, pasted); isNamed {
 		call.Args[command.RequiredDatabaseArg.Name] = target.Database
 	}
 	bound, err = c.bindCall(call)
 	return bound, true, err
+}
+
+// newCauseCall returns the call that explains the error in a text.
+func newCauseCall(text string, pasted errorcause.Error) ops.CommandCall {
+	call := ops.CommandCall{Path: command.CauseInfo.Path, Args: ops.Args{command.PastedErrorArg.Name: pasted.Text}}
+	if statement := FindSlowStatement(text); statement != "" {
+		call.Args[command.StatementArg] = statement
+	}
+	return call
 }
 
 // FindSlowStatement returns the statement of a pasted timeout, or of an error without a cause. It has no values, and may be empty.

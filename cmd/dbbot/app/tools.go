@@ -3,12 +3,12 @@ package app
 import (
 	"cmp"
 
+	"github.com/dbbot/dbbot/bot/clock"
 	"github.com/dbbot/dbbot/bot/slack"
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/cmd/dbbot/state"
 	"github.com/dbbot/dbbot/cmd/dbbot/version"
-	"github.com/dbbot/dbbot/bot/clock"
 	"github.com/dbbot/dbbot/commands"
 	"github.com/dbbot/dbbot/commands/causes/errorfacts"
 	"github.com/dbbot/dbbot/commands/command"

@@ -17,6 +17,7 @@ import (
 // local workspace. A line is one of
 //
 //	# a comment                        in #orders | in a thread | out of the thread
+//	in the thread of the alert "Title": what another app has posted in a block, in #general
 //	ana> what she types                ana clicks Refresh | lee clicks Approve at home
 //	lee opens the home tab             lee writes: what goes into the form that is open | lee sends the form
 //	bot to ana: what she alone reads   bot to ana, again: what her message has become

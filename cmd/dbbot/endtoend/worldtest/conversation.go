@@ -56,6 +56,10 @@ var stepKinds = []stepKind{
 		c.Channel, c.thread = c.World.findChannelID(c.T, w[1]), ""
 	}},
 	{regexp.MustCompile(`^in a thread$`), func(c *Conversation, _ []string) { c.thread = c.startThread() }},
+	{
+		regexp.MustCompile(`(?s)^in the thread of the alert "(.*?)": (.*)$`),
+		func(c *Conversation, w []string) { c.thread = c.postAlert(w[1], w[2]) },
+	},
 	{regexp.MustCompile(`^out of the thread$`), func(c *Conversation, _ []string) { c.thread = "" }},
 	{regexp.MustCompile(`(?s)^(\w+)> (.*)$`), func(c *Conversation, w []string) { c.SendMessage(w[1], w[2]) }},
 	{regexp.MustCompile(`^(\w+) clicks ([\w {}…]+?)( at home)?$`), func(c *Conversation, w []string) {

@@ -76,6 +76,7 @@ func NewEmptyWorld(
 	for _, id := range []string{"S0SUPPORT", "S0FINANCE"} {
 		cfg.Usergroups = append(cfg.Usergroups, workspace.Usergroup{ID: id, Handle: strings.ToLower(id), Name: id, Users: []string{"U0GUS"}})
 	}
+	addAlertApp(&cfg)
 	for _, change := range changes {
 		change(&cfg)
 	}
