@@ -2,10 +2,12 @@ package migrations
 
 import (
 	"context"
+	"slices"
 
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/release"
+	"github.com/dbbot/dbbot/ops/reverse"
 )
 
 // recordDataUndos stores which down steps change only rows, so that live code does not count as lacking their
@@ -32,8 +34,14 @@ func (t Tools) recordDataUndos(
 }
 
 // changesOnlyRows judges a generated down step by the objects that its migration has changed in the real run. A down
-// file never counts, because dbbot does not know that it only brings back the earlier values.
+// file never counts, because dbbot does not know that it only brings back the earlier values. Nor does the reverse of an
+// INSERT, whose rows the live code may need.
 func (s storedReverses) changesOnlyRows(down apply.PreparedStep) bool {
 	_, file, isFound := s.find(down.Step.Migration.Name)
-	return down.Step.File().IsGenerated && isFound && len(file.Reverse.ChangedKeys) == 0
+	if !isFound || !down.Step.File().IsGenerated {
+		return false
+	}
+
+	removesRows := slices.ContainsFunc(file.Reverse.Tables, func(t reverse.SavedTable) bool { return t.Inserted > 0 })
+	return len(file.Reverse.ChangedKeys) == 0 && !removesRows
 }

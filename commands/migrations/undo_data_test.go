@@ -34,3 +34,24 @@ func TestUndoOfRowsLogsIfItsRecordCannotBeWritten(t *testing.T) {
 		t.Errorf("log = %q, want the cause", log.String())
 	}
 }
+
+func TestUndoThatRemovesRowsCountsAsALackingMigration(t *testing.T) {
+	migration := migrate.Migration{Name: "3_plans", Down: &migrate.File{IsGenerated: true}}
+	down := apply.PreparedStep{Step: migrate.Step{Migration: migration, Down: true}}
+
+	for _, tt := range []struct {
+		changes reverse.SavedChanges
+		want    bool
+	}{
+		{reverse.SavedChanges{Updated: 3}, true},
+		{reverse.SavedChanges{Deleted: 3}, true},
+		{reverse.SavedChanges{Inserted: 3}, false},
+		{reverse.SavedChanges{Updated: 3, Inserted: 1}, false},
+	} {
+		saved := &reverse.Reverse{Tables: []reverse.SavedTable{{SavedChanges: tt.changes}}}
+		stored := storedReverses{{Files: []reverse.StoredFile{{Name: migration.Name, Reverse: saved}}}}
+		if got := stored.changesOnlyRows(down); got != tt.want {
+			t.Errorf("%+v: got %t, want %t", tt.changes, got, tt.want)
+		}
+	}
+}
