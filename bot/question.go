@@ -66,7 +66,7 @@ func (i *interaction) answerWithProblemsOrRefuse(
 	call ops.CommandCall, severity ops.Severity, refusal error,
 ) (questionAnswer, error) {
 	status, err := i.authoriseAndAnswer(i.bot.Commands.Bind(call))
-	if err != nil || status.view.Short == nil || max(status.view.Verdict(), status.view.Short.Severity) < severity {
+	if err != nil || status.view.Short == nil || status.view.FirstAnswer().Severity < severity {
 		return questionAnswer{}, refusal
 	}
 

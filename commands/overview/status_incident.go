@@ -42,13 +42,13 @@ func (d DatabaseStatus) mayFailRequests(r command.Report) bool {
 	return d.appFailure.IsFailing() || slices.ContainsFunc(r.ListProblems(), d.canFailRequests)
 }
 
-// isIncident reports whether people need the cause of something urgent, and no normal figures.
+// isIncident reports whether customers may be affected. A lasting risk, such as an old backup, keeps all figures.
 func (d DatabaseStatus) isIncident(r command.Report) bool {
 	hasRollbacks := slices.ContainsFunc(r.ListProblems(), func(item command.Item) bool {
 		return item.Topic == checks.ThroughputTopic || item.Kind == problem.RollbacksUnusual
 	})
 	hasStopped := r.Caveat.MayBeOutage && d.Target.IsProduction()
-	return r.Severity() == ops.Critical || d.mayFailRequests(r) || hasRollbacks || hasStopped
+	return d.isDown() || d.mayFailRequests(r) || hasRollbacks || hasStopped
 }
 
 // summarizeFigures has the figures that help in an incident, in one line.

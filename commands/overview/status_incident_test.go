@@ -51,6 +51,18 @@ func TestIncidentBeginsWithCauseAndButtonAndHasFewFigures(t *testing.T) {
 	}
 }
 
+func TestLastingRiskKeepsAllFigures(t *testing.T) {
+	tools := newShopTools(1, keepHealthy)
+	overdue := problem.Problem{Database: "shop00", Kind: problem.BackupNotStarted, Summary: "no backup has started"}
+	incident := alarm.Incident{Alarms: []alarm.Alarm{{Problem: overdue}}}
+	tools.SetRecords(FakeRecords{Alarms: alarm.State{Open: []alarm.Incident{incident}}})
+
+	got := Ask(t, tools, Ana, "status").FirstAnswer()
+	if got.Severity != ops.Critical || !strings.Contains(got.FormatText(), "Size 13 GB") {
+		t.Errorf("got %s\nwant the problem, and the size", got.FormatText())
+	}
+}
+
 func TestStatusStaysAsRedAsItsAlarmUntilTheStatementSucceeds(t *testing.T) {
 	for calls, want := range map[int64]ops.Severity{100: ops.Critical, 160: ops.Warning} {
 		var readAt time.Time

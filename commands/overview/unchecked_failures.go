@@ -91,7 +91,7 @@ func noteUncheckedFailures(v answer.View, statuses ...DatabaseStatus) answer.Vie
 	}
 
 	switch {
-	case gap == noGap, gap == lacksExtension && v.Verdict() == ops.Critical: // it is no help in an incident
+	case gap == noGap, gap == lacksExtension && v.Verdict() == ops.Critical: // the advice can wait
 		return v
 	case len(names) < len(statuses):
 		return v.WithNotes(answer.Textf("%s: %v", command.NameDatabases(names), gap.describe()))
