@@ -43,7 +43,7 @@ func (t *team) describeUnmigratedRelease() string {
 	return findings[0].Summary
 }
 
-func TestLiveCodeLacksUndoneFileOnlyIfSchemaHasChanged(t *testing.T) {
+func TestLiveCodeLacksUndoneFileOnlyIfSchemaOrNewRowsAreGone(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Setenv("CACHE_DIRECTORY", t.TempDir())
 
@@ -52,7 +52,8 @@ func TestLiveCodeLacksUndoneFileOnlyIfSchemaHasChanged(t *testing.T) {
 		wantsAlarm   bool
 	}{
 		"update":            {sql: raisePrices},
-		"insert in a block": {sql: "DO $$ BEGIN INSERT INTO prices VALUES (2, 2); END $$;"},
+		"update in a block": {sql: "DO $$ BEGIN UPDATE prices SET cents = 2; END $$;"},
+		"insert in a block": {sql: "DO $$ BEGIN INSERT INTO prices VALUES (2, 2); END $$;", wantsAlarm: true},
 		"down file of rows": {sql: raisePrices, downSQL: "UPDATE prices SET cents = cents - 1;", wantsAlarm: true},
 		"column and update": {sql: addCity + raisePrices, wantsAlarm: true},
 		"privilege":         {sql: "GRANT SELECT ON prices TO PUBLIC;", wantsAlarm: true},
