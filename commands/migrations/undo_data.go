@@ -34,8 +34,8 @@ func (t Tools) recordDataUndos(
 }
 
 // changesOnlyRows judges a generated down step by the objects that its migration has changed in the real run. A down
-// file never counts, because dbbot does not know that it only brings back the earlier values. Nor does the reverse of an
-// INSERT, whose rows the live code may need.
+// file never counts, because dbbot does not know that it only brings back the earlier values. Nor does the reverse of
+// an INSERT, whose rows the live code may need.
 func (s storedReverses) changesOnlyRows(down apply.PreparedStep) bool {
 	_, file, isFound := s.find(down.Step.Migration.Name)
 	if !isFound || !down.Step.File().IsGenerated {

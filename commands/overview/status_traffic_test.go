@@ -38,6 +38,11 @@ func TestShortStatusHasTrafficWithItsPeriod(t *testing.T) {
 func TestTrafficLineHasSuccessesAndHeadlineSaysIfTheyHaveFallen(t *testing.T) {
 	now := time.Date(2026, 11, 22, 14, 10, 0, 0, time.UTC)
 	fellAt := now.Add(-5 * time.Minute)
+	stoppedRoles := []problem.StoppedClient{
+		{Client: problem.Client{Role: "anon"}, UsualRate: 40, UsualUntil: fellAt},
+		{Client: problem.Client{Role: "web"}, UsualRate: 200, UsualUntil: fellAt},
+	}
+
 	for _, tt := range []struct {
 		successes   problem.Successes
 		line, title string
@@ -64,10 +69,7 @@ func TestTrafficLineHasSuccessesAndHeadlineSaysIfTheyHaveFallen(t *testing.T) {
 			"No statement has succeeded on shop00 since 14:05 UTC, apart from the job queue",
 		},
 		{
-			problem.Successes{At: now, Rate: 60, UsualRate: 60, StoppedClients: []problem.StoppedClient{
-				{Client: problem.Client{Role: "anon"}, UsualRate: 40, UsualUntil: fellAt},
-				{Client: problem.Client{Role: "web"}, UsualRate: 200, UsualUntil: fellAt},
-			}},
+			problem.Successes{At: now, Rate: 60, UsualRate: 60, StoppedClients: stoppedRoles},
 			"60 successful statements a minute; 0 by the roles anon, web, 240 until 14:05 UTC",
 			"No statement of the roles anon, web has succeeded on shop00 since 14:05 UTC",
 		},
@@ -98,7 +100,8 @@ func TestTrafficLineHasSuccessesAndHeadlineSaysIfTheyHaveFallen(t *testing.T) {
 				}
 
 				headline, _ := view.NotificationLines()
-				isGreen := got.Severity == ops.OK || view.Details().Severity == ops.OK || strings.Contains(headline, "OK")
+				hasGreenMark := got.Severity == ops.OK || view.Details().Severity == ops.OK
+				isGreen := hasGreenMark || strings.Contains(headline, "OK")
 				hasNextStep := strings.Contains(got.FormatText(), "check the deployment")
 				if isHealthy := tt.title == "healthy"; isGreen != isHealthy || hasNextStep == isHealthy {
 					t.Errorf("got %s\nwant green: %t, and otherwise a next step", got.FormatText(), isHealthy)

@@ -66,7 +66,8 @@ func TestStatusIsHealthyOnlyIfFailuresWereChecked(t *testing.T) {
 			if strings.Contains(got.Title, "healthy") != isChecked || hasNote == isChecked {
 				t.Errorf("%s: got %s\nwant healthy: %t, and otherwise a note", tt.name, got.FormatText(), isChecked)
 			}
-			if got.Severity != tt.wantMark || view.Verdict() != ops.OK || !strings.Contains(got.FormatText(), tt.wantNote) {
+			hasReason := strings.Contains(got.FormatText(), tt.wantNote)
+			if got.Severity != tt.wantMark || view.Verdict() != ops.OK || !hasReason {
 				t.Errorf("%s: got %s\nwant %s and %q", tt.name, got.FormatText(), tt.wantMark, tt.wantNote)
 			}
 		}

@@ -113,9 +113,8 @@ func TestBackgroundWorkHidesNoStop(t *testing.T) {
 
 func TestPlannedChangeOfTrafficIsNoStop(t *testing.T) {
 	web := sendBetween("web", 1, 120, 1, forever)
-	twoOfThreeMinutes := sender{role: "cron", statementID: 2, countCalls: func(minute int) int64 {
-		return 50 * int64(min((minute+2)%3, 1))
-	}}
+	pauseEachThirdMinute := func(minute int) int64 { return 50 * int64(min((minute+2)%3, 1)) }
+	twoOfThreeMinutes := sender{role: "cron", statementID: 2, countCalls: pauseEachThirdMinute}
 
 	for name, senders := range map[string][]sender{
 		"a batch with its own role":   {web, sendBetween("import", 2, 300, 41, 60)},
@@ -144,7 +143,7 @@ func TestStopOfARoleEnds(t *testing.T) {
 		endAt   int
 	}{
 		{"it recovers", []sender{sendBetween("web", 1, 120, 1, 20), sendBetween("web", 1, 120, 31, forever)}, 31},
-		{"another role follows", []sender{sendBetween("web", 1, 120, 1, 20), sendBetween("new", 1, 99, 26, forever)}, 26},
+		{"a new role", []sender{sendBetween("web", 1, 120, 1, 20), sendBetween("new", 1, 99, 26, forever)}, 26},
 		{"it has worked for 20 minutes", []sender{sendBetween("web", 1, 120, 1, 20)}, 80},
 		{"it has worked for 3 hours", []sender{sendBetween("web", 1, 120, 1, 180)}, 360},
 	} {

@@ -142,7 +142,7 @@ func (sh *successHistory) trackFall(period successPeriod, findStopped stoppedTra
 }
 
 // judgePeriod reports whether a period has far fewer successes than usual. Background work with the application's role
-// may go on in an outage. So half of the rate is a fall too, if regular statements have stopped instead of becoming rarer.
+// may go on in an outage. So half of the rate is a fall too, if the missing statements have stopped completely.
 func (sh *successHistory) judgePeriod(
 	period successPeriod, findStopped stoppedTrafficFinder,
 ) (usualUntil time.Time, hasFallen bool) {

@@ -15,6 +15,7 @@ import (
 const (
 	withFolder     = `migrations: {tool: golang-migrate, dir: "${REPOSITORY}/db", rehearse: false}`
 	withRepository = `migrations: {tool: golang-migrate, dir: db, git: {url: "${REPOSITORY}", quiet: true}}`
+	withModels     = `migrations: {tool: prisma, dir: prisma/migrations, git: {url: "${REPOSITORY}", quiet: true}}`
 	withBackups    = `backup: {store: "file://${STORE}", verify: never, limit: 24h}`
 	withNeon       = "provider: neon://shop/main"
 )
@@ -149,7 +150,7 @@ var problemRows = map[problem.Kind]problemRow{
 	},
 	problem.MigrationMissing: {
 		pattern:  `needs \W?column goods.price`,
-		settings: []string{`migrations: {tool: prisma, dir: prisma/migrations, git: {url: "${REPOSITORY}", quiet: true}}`},
+		settings: []string{withModels},
 		pasted:   "The column `goods.price` does not exist in the current database.",
 		prepare:  inOrder(writeModels("id BigInt @id"), createRepository),
 		cause:    inOrder((*world).runChecks, mergeModels("id BigInt @id\nprice Int")),
