@@ -78,7 +78,6 @@ func PutCaveatFirst(view answer.View, reports []Report) answer.View {
 		short.Severity = ops.Unknown
 		short.TitleIsSentence = true
 		short.Lead = nil
-		short.Notification = nil
 		caveat.UseAsTitle(&short)
 		short.AddParagraph(ops.NoSeverity, answer.Text{answer.StrongSpan(own.Title)}, own.Lead)
 		short.Parts = append(short.Parts, own.Parts...)

@@ -59,6 +59,7 @@ type Caveat struct {
 func (c Caveat) UseAsTitle(short *answer.View) {
 	short.Title = c.Title
 	short.IsInconclusive = true
+	short.Notification = c.Advice
 	short.AddParagraph(ops.NoSeverity, c.Advice).Buttons = c.Buttons
 }
 

@@ -39,6 +39,14 @@ func groupReports(reports []Report) reportGroups {
 	return reportGroups{troubled: troubled, others: slices.DeleteFunc(all, hasProblem), unread: unread, count: len(reports)}
 }
 
+// hasOnlyWarningsOutsideProduction reports whether a production database is among the reports without a problem, and
+// all problems are warnings about other environments.
+func (rg reportGroups) hasOnlyWarningsOutsideProduction() bool {
+	isProduction := func(r Report) bool { return r.Target.IsProduction() }
+	isImportant := func(r Report) bool { return isProduction(r) || r.serverName != "" || r.Severity() > ops.Warning }
+	return slices.ContainsFunc(rg.others, isProduction) && !slices.ContainsFunc(rg.troubled, isImportant)
+}
+
 // HasIncident reports whether one of the reports is an incident.
 func HasIncident(reports []Report) bool {
 	return slices.ContainsFunc(reports, func(r Report) bool { return r.IsIncident })

@@ -29,7 +29,7 @@ func (rq ReportQuestion) answerAboutAll(groups reportGroups) *answer.View {
 		rq.addDatabases(short, listed, maxItems, HasIncident(all))
 	}
 
-	if len(groups.troubled) > 0 {
+	if len(groups.troubled) > 0 && !short.IsInconclusive {
 		FindCaveat(all).MentionIn(short)
 	}
 
@@ -54,7 +54,10 @@ func (rq ReportQuestion) beginAnswerAboutAll(groups reportGroups) *answer.View {
 		short.Severity = max(short.Severity, r.Severity())
 	}
 
-	switch caveat := FindCaveat(groups.others); {
+	switch caveat := FindCaveat(slices.Concat(groups.troubled, groups.others)); {
+	case caveat.MayBeOutage && groups.hasOnlyWarningsOutsideProduction():
+		caveat.UseAsTitle(short)
+		return short
 	case len(groups.troubled) > 0:
 		short.Title = describeWorstProblem(groups.troubled)
 		short.Notification = answer.Textf("%s: %v", groups.troubled[0].shortName(), groups.troubled[0].ListProblems()[0].Headline)
@@ -64,7 +67,6 @@ func (rq ReportQuestion) beginAnswerAboutAll(groups reportGroups) *answer.View {
 		return short
 	case caveat.Title != "":
 		caveat.UseAsTitle(short)
-		short.Notification = caveat.Advice
 		return short
 	case len(groups.unread) > 0:
 		short.Title = fmt.Sprintf("No problem found in %d of %d databases so far", len(groups.others), groups.count)
@@ -133,7 +135,8 @@ func nameReports(reports []Report) string { return NameDatabases(ops.Map(reports
 func (rq ReportQuestion) addDatabases(short *answer.View, reports []Report, maxItems int, isIncident bool) {
 	for i, r := range reports {
 		problems := r.ListProblems()
-		if i == 0 && len(problems) > 0 && (r.IsIncident || problems[0].TitleIsNeeded || r.serverName != "") {
+		hasTitle := i == 0 && len(problems) > 0 && !short.IsInconclusive
+		if hasTitle && (r.IsIncident || problems[0].TitleIsNeeded || r.serverName != "") {
 			rq.addWorstProblem(short, problems[0])
 			problems = problems[1:]
 		}

@@ -77,6 +77,7 @@ func HealthyStatus(target ops.Target) postgres.Status {
 		},
 	}
 	s.Size.Value = postgres.Size{Bytes: 13 << 30, Growth: &postgres.Growth{Bytes: 40 << 20, Period: 60 * Minutes}}
+	s.Statements.Value.IsTracked = true
 	s.MigrationHistory.Value = migrate.History{Rows: []migrate.HistoryRow{{Version: "2"}}}
 	s.LatentRisks = GoodReadiness(target).LatentRisks
 	return s

@@ -105,16 +105,16 @@ func (s ServerStatus) formatFall(whose string, rate float64, since time.Time) st
 }
 
 // listStoppedClients returns the job queue only if no role has stopped.
-func (s ServerStatus) listStoppedClients() []problem.StoppedClient {
-	all := s.Status.Failures.Successes.StoppedClients
-	if roles := ops.Filter(all, func(c problem.StoppedClient) bool { return !c.IsJobQueue }); len(roles) > 0 {
+func (s ServerStatus) listStoppedClients() []problem.ClientStop {
+	all := s.Status.Failures.Successes.ListStoppedClients()
+	if roles := ops.Filter(all, func(c problem.ClientStop) bool { return !c.IsJobQueue }); len(roles) > 0 {
 		return roles
 	}
 	return all
 }
 
 // addUpClients has the time at which the last one stopped.
-func addUpClients(clients []problem.StoppedClient) (total problem.StoppedClient) {
+func addUpClients(clients []problem.ClientStop) (total problem.ClientStop) {
 	for _, client := range clients {
 		total.Rate += client.Rate
 		total.UsualRate += client.UsualRate
@@ -125,11 +125,11 @@ func addUpClients(clients []problem.StoppedClient) (total problem.StoppedClient)
 	return total
 }
 
-func nameClients(clients []problem.StoppedClient) string {
+func nameClients(clients []problem.ClientStop) string {
 	if clients[0].IsJobQueue {
 		return "the job queue"
 	}
-	names := ops.Map(clients, func(c problem.StoppedClient) string { return answer.ShortName(c.Role) })
+	names := ops.Map(clients, func(c problem.ClientStop) string { return answer.ShortName(c.Role) })
 	return ops.Plural(len(names), "the role ", "the roles ") + answer.JoinFewNames(names)
 }
 

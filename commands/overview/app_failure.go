@@ -71,7 +71,7 @@ func (d DatabaseStatus) isDown() bool {
 // canFailRequests reports whether a problem can be the reason why the application fails.
 func (d DatabaseStatus) canFailRequests(item command.Item) bool {
 	if item.Kind != "" {
-		return item.Kind.CanFailRequests()
+		return item.Kind.CanFailRequests() && !isAboutUnreleasedCode(item)
 	}
 
 	// Requests often time out before the wait for a lock is critical.

@@ -25,7 +25,9 @@ func keepSeverityOfAlarm(findings []ops.Finding, open []problem.Problem) {
 
 // putMissingMigrationFirst moves the known cause before the statements that fail because of it.
 func putMissingMigrationFirst(items []command.Item) []command.Item {
-	i := slices.IndexFunc(items, func(item command.Item) bool { return item.Kind == problem.MigrationMissing })
+	i := slices.IndexFunc(items, func(item command.Item) bool {
+		return item.Kind == problem.MigrationMissing && !isAboutUnreleasedCode(item)
+	})
 	symptom := slices.IndexFunc(items, func(item command.Item) bool {
 		return item.Topic == checks.FailingStatementsTopic || item.Kind == problem.StatementsFailing
 	})
@@ -35,6 +37,10 @@ func putMissingMigrationFirst(items []command.Item) []command.Item {
 
 	cause := items[i]
 	return slices.Insert(slices.Delete(items, i, i+1), symptom, cause)
+}
+
+func isAboutUnreleasedCode(item command.Item) bool {
+	return item.Kind == problem.MigrationMissing && item.Severity < ops.Critical
 }
 
 // mayFailRequests reports whether a problem of the report can explain why fewer statements succeed.

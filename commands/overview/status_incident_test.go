@@ -114,7 +114,11 @@ func TestMissingMigrationIsAProblemOfTheStatus(t *testing.T) {
 			"already released",
 		},
 	} {
-		tools := newModelTools(t, tt.gap, tt.isFailing)
+		tools := newModelTools(t, tt.gap, func(s *postgres.Status) {
+			if tt.isFailing {
+				stopStatement(s, "column latitude does not exist")
+			}
+		})
 		tools.Configure("shop00", func(d *command.Database) { d.ReleaseGates = tt.gates })
 
 		got := Ask(t, tools, Ana, "status").FirstAnswer()
@@ -128,18 +132,28 @@ func TestMissingMigrationIsAProblemOfTheStatus(t *testing.T) {
 		}
 	}
 
-	got := Ask(t, newModelTools(t, release.ModelGap{}, false), Ana, "status").FirstAnswer()
+	got := Ask(t, newModelTools(t, release.ModelGap{}, func(*postgres.Status) {}), Ana, "status").FirstAnswer()
 	if strings.Contains(got.FormatText(), "lacks a migration") {
 		t.Errorf("got %s\nwant no problem after its end", got.FormatText())
 	}
 }
 
-func newModelTools(t *testing.T, gap release.ModelGap, isFailing bool) Tools {
+func TestMissingMigrationOfWaitingCodeDoesNotExplainStoppedTraffic(t *testing.T) {
+	tools := newModelTools(t, release.ModelGap{Missing: []string{"table Store"}, IsOutdated: true}, stopTraffic)
+	tools.Configure("shop00", func(d *command.Database) { d.ReleaseGates = []string{"web"} })
+
+	got := Ask(t, tools, Ana, "status").FirstAnswer().FormatText()
+	for _, want := range []string{"No statement has succeeded", "could not check whether a newer commit"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("got %s\nwant %q", got, want)
+		}
+	}
+}
+
+func newModelTools(t *testing.T, gap release.ModelGap, change func(*postgres.Status)) Tools {
 	tools := newShopTools(1, func(_ int, s *postgres.Status) {
 		s.MigrationHistory.Value = migrate.History{Tool: migrate.Prisma}
-		if isFailing {
-			stopStatement(s, "column latitude does not exist")
-		}
+		change(s)
 	})
 	tools.SetRecords(FakeRecords{})
 	tools.TaskRecords = &tasktest.MemoryStore{}

@@ -38,7 +38,7 @@ func TestShortStatusHasTrafficWithItsPeriod(t *testing.T) {
 func TestTrafficLineHasSuccessesAndHeadlineSaysIfTheyHaveFallen(t *testing.T) {
 	now := time.Date(2026, 11, 22, 14, 10, 0, 0, time.UTC)
 	fellAt := now.Add(-5 * time.Minute)
-	stoppedRoles := []problem.StoppedClient{
+	stoppedRoles := []problem.ClientStop{
 		{Client: problem.Client{Role: "anon"}, UsualRate: 40, UsualUntil: fellAt},
 		{Client: problem.Client{Role: "web"}, UsualRate: 200, UsualUntil: fellAt},
 	}
@@ -69,7 +69,7 @@ func TestTrafficLineHasSuccessesAndHeadlineSaysIfTheyHaveFallen(t *testing.T) {
 			"No statement has succeeded on shop00 since 14:05 UTC, apart from the job queue",
 		},
 		{
-			problem.Successes{At: now, Rate: 60, UsualRate: 60, StoppedClients: stoppedRoles},
+			problem.Successes{At: now, Rate: 60, UsualRate: 60, ClientStops: stoppedRoles},
 			"60 successful statements a minute; 0 by the roles anon, web, 240 until 14:05 UTC",
 			"No statement of the roles anon, web has succeeded on shop00 since 14:05 UTC",
 		},
@@ -183,6 +183,21 @@ func TestUnrelatedWarningDoesNotHideStoppedTraffic(t *testing.T) {
 		if got.Severity != ops.Warning || !strings.Contains(got.FormatText(), "No statement has succeeded on shop00") {
 			t.Errorf("got %s\nwant the warning and the stop", got.FormatText())
 		}
+	}
+}
+
+func TestStoppedProductionComesBeforeAWarningAboutStaging(t *testing.T) {
+	staging := ops.Target{Database: "preview", Environment: "staging"}
+	restarted := HealthyStatus(staging)
+	restarted.Server.Value.Uptime = ops.Duration(time.Minute)
+	stopped := HealthyStatus(Orders)
+	stopTraffic(&stopped)
+	tools := NewStatusTools(FakeStatus{Orders.Database: stopped, "preview": restarted}, Orders, staging)
+
+	got := Ask(t, tools, Ana, "status").FirstAnswer()
+	hasWarning := strings.Contains(got.FormatText(), "warning: PostgreSQL started")
+	if !strings.HasPrefix(got.Title, "No statement has succeeded on orders") || !hasWarning {
+		t.Errorf("got %s\nwant the stop first, and then the warning", got.FormatText())
 	}
 }
 

@@ -45,7 +45,8 @@ func (t Tools) findFailureGap(s DatabaseStatus) failureGap {
 		return hasJustStarted
 	case lacksHistory && !isWatched:
 		return isUnwatched
-	case fault != nil && errors.Is(fault, postgres.ErrNoStatStatements):
+	case fault != nil && errors.Is(fault, postgres.ErrNoStatStatements),
+		fault == nil && !s.Status.Statements.Value.IsTracked:
 		return lacksExtension
 	}
 	return noGap
@@ -59,7 +60,7 @@ func (fg failureGap) describe() answer.Text {
 	case hasJustStarted:
 		return answer.PlainText("Failing statements were not checked yet, because dbbot has just started.")
 	case lacksExtension:
-		return answer.PlainText("Failing statements were not checked. That needs the extension pg_stat_statements.")
+		return answer.PlainText("Failing statements were not checked. That needs the counts of pg_stat_statements.")
 	case isUnwatched:
 		return answer.PlainText("Failing statements were not checked, because dbbot has no recent reading to compare.")
 	}

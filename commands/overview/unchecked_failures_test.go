@@ -24,6 +24,7 @@ func TestStatusIsHealthyOnlyIfFailuresWereChecked(t *testing.T) {
 	for _, tt := range []struct {
 		name                                   string
 		isNew, lacksHistory, sleeps, isWatched bool
+		isUntracked                            bool
 		fault                                  *ops.Error
 		wantNote                               string
 		wantMark                               ops.Severity
@@ -34,6 +35,7 @@ func TestStatusIsHealthyOnlyIfFailuresWereChecked(t *testing.T) {
 		{name: "nobody watches", lacksHistory: true, wantNote: "no recent reading", wantMark: ops.Unknown},
 		{name: "a sleeping database, asked twice", sleeps: true, wantNote: "no recent reading", wantMark: ops.Unknown},
 		{name: "it is watched while in use", sleeps: true, isWatched: true, wantMark: ops.OK},
+		{name: "tracking is off", isUntracked: true, wantNote: "pg_stat_statements", wantMark: ops.OK},
 		{
 			name:     "no extension",
 			fault:    &ops.Error{Message: "not installed", Cause: postgres.ErrNoStatStatements},
@@ -46,6 +48,7 @@ func TestStatusIsHealthyOnlyIfFailuresWereChecked(t *testing.T) {
 			tools := newShopTools(count, func(_ int, s *postgres.Status) {
 				s.Failures.LacksHistory = tt.lacksHistory
 				s.Statements.Fault = tt.fault
+				s.Statements.Value.IsTracked = !tt.isUntracked
 				readAt = s.At
 			})
 

@@ -98,7 +98,7 @@ const (
 
 	maxCountedStatements = 1000 // as in statements.sql
 	minRegularPeriods    = 2    // with calls
-	minMissingCalls      = 10
+	minMissingCalls      = problem.MinMissingCalls
 	maxStoppedShare      = 0.2 // of the usual calls, in the whole time since a statement stopped
 
 	// A statement explains rollbacks if it stopped when they began, and if they are not far fewer than its calls.
@@ -125,6 +125,7 @@ type failureHistory struct {
 type callHistory struct {
 	usualRate      recentRate
 	regularPeriods int
+	activeSince    time.Time // its first success after the last long pause
 
 	usualUntil   time.Time // the last read with the usual number of calls
 	stoppedSince time.Time // the read after it; zero while the calls are usual
@@ -231,7 +232,15 @@ func (ch *callHistory) recordSuccesses(count int64, period time.Duration, now ti
 	switch {
 	case count > 0 && (hasKeptUp || hasRecovered):
 		ch.usualRate.add(ch.successCount, sinceUsual)
-		*ch = callHistory{usualRate: ch.usualRate, regularPeriods: ch.regularPeriods + 1, usualUntil: now}
+		if ch.activeSince.IsZero() || sinceUsual > problem.MinNewLevelAge {
+			ch.activeSince = now
+		}
+		*ch = callHistory{
+			usualRate:      ch.usualRate,
+			regularPeriods: ch.regularPeriods + 1,
+			activeSince:    ch.activeSince,
+			usualUntil:     now,
+		}
 	case ch.stoppedSince.IsZero():
 		ch.stoppedSince = now
 	}
@@ -318,25 +327,6 @@ func (fh *failureHistory) listStopped(failing FailingTransactions, now time.Time
 	}
 
 	sortMostLikelyFirst(stopped, failing)
-	return stopped
-}
-
-// findStoppedTraffic adds up the application's statements that were usual at a moment, and have stopped since.
-func (fh *failureHistory) findStoppedTraffic(moment time.Time) (stopped stoppedTraffic) {
-	var highestRate float64
-	for id, history := range fh.statements {
-		isCounted := fh.previous.value.Kinds[id] == ApplicationStatement
-		if !isCounted || history.usualUntil.Before(moment) || !history.hasStopped(fh.previous.readAt) {
-			continue
-		}
-
-		rate := history.usualRate.predict(time.Minute)
-		stopped.usualRate += rate
-		if rate > highestRate {
-			highestRate = rate
-			stopped.usualUntil = history.usualUntil
-		}
-	}
 	return stopped
 }
 

@@ -7,12 +7,21 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/problem"
 )
 
-// maxComparedClients leaves out the many small roles of a database that has one for each tenant or person.
-const maxComparedClients = 5
+// The values are dbbot's own choice.
+const (
+	// maxKeptPeriods is about an hour. Their median tells a lasting client from a batch.
+	maxKeptPeriods = 60
+	// minRoleShare of the application's statements leaves out dashboards, and the roles of single people or tenants.
+	minRoleShare = 0.1
+	// minEarlyRoleShare applies to the first periods of a process, in which a job looks like lasting traffic.
+	minEarlyRoleShare = 0.5
+	earlyPeriods      = 5
+	// pauseFactor is how many times longer than the client's longest pause a stop must be.
+	pauseFactor = 2
+)
 
 // clientHistory finds the clients that have stopped, which the sum of all successes can hide.
 type clientHistory struct {
@@ -24,83 +33,100 @@ func (ch *clientHistory) add(period successPeriod) {
 	ch.periods = keepLast(append(ch.periods, period), maxKeptPeriods)
 
 	activeSince := map[problem.Client]time.Time{}
-	for client := range sumRates(ch.periods) {
-		activeSince[client] = cmp.Or(ch.activeSince[client], period.start)
+	for _, kept := range ch.periods {
+		for client := range kept.rates {
+			activeSince[client] = cmp.Or(ch.activeSince[client], period.start)
+		}
 	}
 	ch.activeSince = activeSince
 }
 
-// listStopped returns the clients that have stopped lately. The provider's services may start and stop by themselves.
-func (ch *clientHistory) listStopped() (stopped []problem.StoppedClient) {
-	sums := sumRates(ch.periods)
-	busiest := slices.SortedFunc(maps.Keys(sums), func(a, b problem.Client) int {
-		return cmp.Or(cmp.Compare(sums[b], sums[a]), cmp.Compare(a.Role, b.Role))
-	})
-	busiest = ops.Filter(busiest, func(c problem.Client) bool { return ownership.IsApplicationRole(c.Role) })
+// listStops returns the clients that have stopped lately. The longest stop of each comes first.
+func (ch *clientHistory) listStops() (stops []problem.ClientStop) {
+	for first := max(len(ch.periods)-maxUsualPeriods, 1); first < len(ch.periods); first++ {
+		before := ch.periods[:first]
+		usualRates := ch.findLastingRates(before)
 
-	for _, client := range busiest[:min(len(busiest), maxComparedClients)] {
-		for first := max(len(ch.periods)-maxUsualPeriods, 1); first < len(ch.periods); first++ {
-			if stop, hasStopped := ch.findStop(client, first); hasStopped {
-				stopped = append(stopped, stop)
-				break
+		for _, client := range listComparedClients(usualRates, len(before)) {
+			stop, hasStopped := findStop(client, usualRates[client], before, ch.periods[first:])
+			if hasStopped {
+				stop.ActiveSince = ch.activeSince[client]
+				stop.Others = slices.Collect(maps.Keys(usualRates))
+				stops = append(stops, stop)
 			}
 		}
 	}
-	return stopped
+	return stops
 }
 
-// findStop reports whether a client has had far fewer successes in each period since the one with the index first.
-func (ch *clientHistory) findStop(client problem.Client, first int) (_ problem.StoppedClient, hasStopped bool) {
-	before := ch.periods[:first]
-	since := ch.periods[first:]
-	earlierRates := listRates(before, client)
-	usualRate := findLastingRate(earlierRates)
-	limit := problem.MaxFallenShare * usualRate
+// findLastingRates returns the usual rates above zero, without work that has begun in the last half hour.
+func (ch *clientHistory) findLastingRates(periods []successPeriod) map[problem.Client]float64 {
+	lasting := map[problem.Client]float64{}
+	for client := range ch.activeSince {
+		rates := listRates(periods, client)
+		if rate := min(findUsualRate(rates), findMedian(rates)); rate > 0 {
+			lasting[client] = rate
+		}
+	}
+	return lasting
+}
 
+// listComparedClients returns the job queue and the large roles.
+func listComparedClients(usualRates map[problem.Client]float64, periodCount int) []problem.Client {
+	minShare := minRoleShare
+	if periodCount < earlyPeriods {
+		minShare = minEarlyRoleShare
+	}
+
+	var total float64
+	for client, rate := range usualRates {
+		if !client.IsJobQueue {
+			total += rate
+		}
+	}
+
+	byName := func(a, b problem.Client) int { return cmp.Compare(a.Role, b.Role) }
+	return ops.Filter(slices.SortedFunc(maps.Keys(usualRates), byName), func(client problem.Client) bool {
+		return client.IsJobQueue || usualRates[client] >= minShare*total
+	})
+}
+
+// findStop reports whether a client has had far fewer successes in each period since those before.
+func findStop(client problem.Client, usualRate float64, before, since []successPeriod) (_ problem.ClientStop, ok bool) {
+	limit := problem.MaxFallenShare * usualRate
 	var missingCount float64
 	for _, period := range since {
 		if period.rates[client] >= limit {
-			return problem.StoppedClient{}, false
+			return problem.ClientStop{}, false
 		}
 		missingCount += (usualRate - period.rates[client]) * period.countMinutes()
 	}
-	if missingCount < minMissingCalls || len(since) <= findLongestPause(keepLast(earlierRates, maxUsualPeriods), limit) {
-		return problem.StoppedClient{}, false
-	}
 
-	isRegular := func(other problem.Client) bool { return findLastingRate(listRates(before, other)) > 0 }
-	return problem.StoppedClient{
-		Client:      client,
-		UsualRate:   usualRate,
-		ActiveSince: ch.activeSince[client],
-		UsualUntil:  since[0].start,
-		Others:      ops.Filter(slices.Collect(maps.Keys(ch.activeSince)), isRegular),
-	}, true
+	stop := problem.ClientStop{
+		Client:     client,
+		UsualRate:  usualRate,
+		UsualPause: pauseFactor * findLongestPause(before, client, limit),
+		UsualUntil: since[0].start,
+	}
+	isLong := since[len(since)-1].end.Sub(stop.UsualUntil) > stop.UsualPause
+	return stop, isLong && missingCount >= minMissingCalls
 }
 
-// findLongestPause returns how many rates in a row are below the limit.
-func findLongestPause(rates []float64, limit float64) (longest int) {
-	length := 0
-	for _, rate := range rates {
-		length++
-		if rate >= limit {
-			length = 0
+// findLongestPause returns the longest time below the limit between two periods with more successes.
+func findLongestPause(periods []successPeriod, client problem.Client, limit float64) (longest time.Duration) {
+	var activeUntil time.Time
+	for _, period := range periods {
+		if period.rates[client] < limit {
+			continue
 		}
-		longest = max(longest, length)
+		if !activeUntil.IsZero() {
+			longest = max(longest, period.start.Sub(activeUntil))
+		}
+		activeUntil = period.end
 	}
 	return longest
 }
 
 func listRates(periods []successPeriod, client problem.Client) []float64 {
 	return ops.Map(periods, func(p successPeriod) float64 { return p.rates[client] })
-}
-
-func sumRates(periods []successPeriod) map[problem.Client]float64 {
-	sums := map[problem.Client]float64{}
-	for _, period := range periods {
-		for client, rate := range period.rates {
-			sums[client] += rate
-		}
-	}
-	return sums
 }

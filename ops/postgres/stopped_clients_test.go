@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/problem"
 )
@@ -70,15 +71,16 @@ func playTraffic(minutes, restartAt int, senders ...sender) (stored []problem.Su
 
 // describeStop returns "all", the name of a stopped role, "queue", or "" if nothing has stopped.
 func describeStop(s problem.Successes) string {
-	switch {
+	switch stopped := s.ListStoppedClients(); {
 	case s.HasFallen():
 		return "all"
-	case len(s.StoppedClients) == 0:
+	case len(stopped) == 0:
 		return ""
-	case s.StoppedClients[0].IsJobQueue:
+	case stopped[0].IsJobQueue:
 		return "queue"
+	default:
+		return stopped[0].Role
 	}
-	return s.StoppedClients[0].Role
 }
 
 func TestBackgroundWorkHidesNoStop(t *testing.T) {
@@ -92,7 +94,7 @@ func TestBackgroundWorkHidesNoStop(t *testing.T) {
 	}{
 		{"a queue with the same role", []sender{web, pollQueue("web", forever)}, "all"},
 		{"a queue with another role", []sender{web, pollQueue("worker", forever)}, "all"},
-		{"a busier sign-in service", []sender{web, sendBetween("auth", 2, 2000, 1, forever)}, "web"},
+		{"a busier sign-in service", []sender{web, sendBetween("auth", 2, 1000, 1, forever)}, "web"},
 		{"another role with the same statement", []sender{web, sendBetween("admin", 1, 200, 1, forever)}, "web"},
 		{"a service of the provider", []sender{web, sendBetween("supabase_auth_admin", 2, 200, 1, forever)}, "web"},
 		{"a third of the traffic with the same role", []sender{web, sendBetween("web", 2, 60, 1, forever)}, "all"},
@@ -111,6 +113,53 @@ func TestBackgroundWorkHidesNoStop(t *testing.T) {
 	}
 }
 
+func TestShortTrafficInAnOutageDoesNotEndIt(t *testing.T) {
+	web := sendBetween("web", 1, 120, 1, 200)
+	auth := sendBetween("auth", 2, 200, 1, forever)
+
+	for name, senders := range map[string][]sender{
+		"a failed repair":       {web, auth, sendBetween("web", 1, 120, 231, 235)},
+		"somebody investigates": {web, auth, sendBetween("postgres", 3, 90, 235, 235)},
+		"a job of the provider": {web, auth, sendBetween("supabase_admin", 3, 90, 231, 250)},
+		"a burst of the worker": {web, sendBetween("web", 2, 60, 1, forever), sendBetween("web", 3, 40, 235, 235)},
+	} {
+		stored := playTraffic(255, forever, senders...)
+		if slices.ContainsFunc(stored[236:], func(s problem.Successes) bool { return !hasStop(s) }) {
+			t.Errorf("%s: the stop has ended", name)
+		}
+	}
+}
+
+func TestStopDuringARestartIsFound(t *testing.T) {
+	for restartAt := 17; restartAt <= 22; restartAt++ {
+		stored := playTraffic(40, restartAt, sendBetween("web", 1, 120, 1, 20), pollQueue("web", forever))
+		if got := stored[40]; !got.HasFallen() || got.UsualRate != 120 {
+			t.Errorf("restart at %d: got %+v, want a fall from 120", restartAt, got)
+		}
+	}
+}
+
+func TestRolesWithLittleTrafficSeldomCountAsStopped(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 0))
+	viewPages := func(int) int64 { // about two a minute, with six statements each
+		var calls int64
+		for range 60 {
+			if random.IntN(30) == 0 {
+				calls += 6
+			}
+		}
+		return calls
+	}
+
+	stored := playTraffic(1000, forever,
+		sender{role: "anon", statementID: 1, countCalls: viewPages},
+		sender{role: "authenticated", statementID: 2, countCalls: viewPages})
+	stops := ops.Filter(stored, func(s problem.Successes) bool { return len(s.ListStoppedClients()) > 0 })
+	if len(stops) > 20 {
+		t.Errorf("a role has stopped in %d of 1,000 minutes, want at most 20", len(stops))
+	}
+}
+
 func TestPlannedChangeOfTrafficIsNoStop(t *testing.T) {
 	web := sendBetween("web", 1, 120, 1, forever)
 	pauseEachThirdMinute := func(minute int) int64 { return 50 * int64(min((minute+2)%3, 1)) }
@@ -124,6 +173,9 @@ func TestPlannedChangeOfTrafficIsNoStop(t *testing.T) {
 		"a third of the traffic":      {sendBetween("web", 1, 80, 1, 40), sendBetween("web", 1, 40, 1, forever)},
 		"a job with pauses":           {web, twoOfThreeMinutes},
 		"the provider's polling ends": {web, sendBetween("supabase_admin", 2, 100, 1, 40)},
+		"a long batch":                {web, sendBetween("web", 2, 150, 20, 70)},
+		"a dashboard is closed":       {web, sendBetween("metabase", 2, 3, 1, 70)},
+		"a job at dbbot's start":      {web, sendBetween("postgres", 2, 30, 1, 2)},
 		"a person's few queries":      {web, sendBetween("ana", 2, 3, 30, 40)},
 	} {
 		if minute := slices.IndexFunc(playTraffic(90, forever, senders...), hasStop); minute >= 0 {

@@ -5,15 +5,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/problem"
 )
 
-const (
-	// maxUsualPeriods is the number of periods whose median is the usual rate. So a short batch does not change it.
-	maxUsualPeriods = 15
-	// maxKeptPeriods is about an hour. Their median tells lasting traffic from a longer batch.
-	maxKeptPeriods = 60
-)
+// maxUsualPeriods is the number of periods whose median is the usual rate. So a short batch does not change it.
+const maxUsualPeriods = 15
 
 // successHistory adds up the successes of the application's statements in periods of about a minute.
 type successHistory struct {
@@ -21,7 +18,8 @@ type successHistory struct {
 	periodCounts map[problem.Client]int64
 
 	usualRates      []float64 // of the last periods without a fall
-	lastNormalStart time.Time // of the last period with at least half of the lasting rate
+	lastNormalStart time.Time // of the last period with at least half of the usual rate
+	lastFallAt      time.Time
 	fall            *successFall
 	clients         clientHistory
 	latest          problem.Successes
@@ -33,15 +31,6 @@ type successFall struct {
 	missingCount  float64
 	steadyPeriods int // with successes, in a row
 }
-
-// stoppedTraffic is the sum of regular statements that no longer succeed.
-type stoppedTraffic struct {
-	usualRate  float64
-	usualUntil time.Time
-}
-
-// stoppedTrafficFinder returns what was usual at a moment, and has stopped since.
-type stoppedTrafficFinder func(moment time.Time) stoppedTraffic
 
 // record takes two reads that follow each other.
 func (sh *successHistory) record(previous, current timedValue[Statements], findStopped stoppedTrafficFinder) {
@@ -84,11 +73,11 @@ func (sh *successHistory) endPeriod(now time.Time, findStopped stoppedTrafficFin
 	}
 
 	sh.clients.add(period)
-	sh.latest = sh.latest.AddStoppedClients(slices.Concat(earlier.StoppedClients, sh.clients.listStopped()))
+	sh.latest = sh.latest.AddClientStops(slices.Concat(earlier.ClientStops, sh.clients.listStops()))
 
 	switch {
 	case sh.fall == nil:
-		sh.usualRates = keepLast(append(sh.usualRates, rate), maxKeptPeriods)
+		sh.usualRates = keepLast(append(sh.usualRates, rate), maxUsualPeriods)
 	case sh.fall.missingCount >= minMissingCalls:
 		sh.latest.UsualUntil = sh.fall.usualUntil
 	}
@@ -98,7 +87,7 @@ func (sh *successHistory) endPeriod(now time.Time, findStopped stoppedTrafficFin
 type successPeriod struct {
 	start, end      time.Time
 	applicationRate float64                    // of all clients but the job queue
-	rates           map[problem.Client]float64 // only those above zero
+	rates           map[problem.Client]float64 // only those above zero, without the provider's roles
 }
 
 func (sp successPeriod) countMinutes() float64 { return sp.end.Sub(sp.start).Minutes() }
@@ -107,7 +96,7 @@ func (sh *successHistory) measurePeriod(now time.Time) successPeriod {
 	period := successPeriod{start: sh.periodStart, end: now, rates: map[problem.Client]float64{}}
 	var applicationCount int64
 	for client, count := range sh.periodCounts {
-		if count > 0 {
+		if count > 0 && ownership.IsApplicationRole(client.Role) { // the provider's services start and stop by themselves
 			period.rates[client] = float64(count) / period.countMinutes()
 		}
 		if client != problem.JobQueue {
@@ -128,6 +117,7 @@ func (sh *successHistory) trackFall(period successPeriod, findStopped stoppedTra
 	}
 
 	rate := period.applicationRate
+	sh.lastFallAt = period.end
 	sh.fall = cmp.Or(sh.fall, &successFall{usualUntil: usualUntil})
 	sh.fall.missingCount += (findUsualRate(sh.usualRates) - rate) * period.countMinutes()
 	sh.fall.steadyPeriods++
@@ -138,6 +128,7 @@ func (sh *successHistory) trackFall(period successPeriod, findStopped stoppedTra
 	if sh.fall.steadyPeriods >= maxUsualPeriods && period.end.Sub(sh.fall.usualUntil) >= problem.MinNewLevelAge {
 		sh.fall = nil
 		sh.usualRates = []float64{rate}
+		sh.lastFallAt = time.Time{}
 	}
 }
 
@@ -147,25 +138,24 @@ func (sh *successHistory) judgePeriod(
 	period successPeriod, findStopped stoppedTrafficFinder,
 ) (usualUntil time.Time, hasFallen bool) {
 	rate := period.applicationRate
-	if rate < problem.MaxFallenShare*findUsualRate(sh.usualRates) {
+	usualRate := findUsualRate(sh.usualRates)
+	if rate < problem.MaxFallenShare*usualRate {
 		return period.start, true
 	}
 
-	lastingRate := findLastingRate(sh.usualRates)
-	if rate >= problem.MinRecoveredShare*lastingRate {
-		sh.lastNormalStart = period.start
+	if rate >= problem.MinRecoveredShare*usualRate {
+		if period.end.Sub(sh.lastFallAt) > maxUsualPeriods*time.Minute { // a burst in an outage is not normal
+			sh.lastNormalStart = period.start
+		}
 		return time.Time{}, false
 	}
 
 	stopped := findStopped(sh.lastNormalStart)
-	return stopped.usualUntil, stopped.usualRate >= (lastingRate-rate)/2
+	return stopped.usualUntil, stopped.usualRate >= (usualRate-rate)/2
 }
 
 // findUsualRate returns 0 if there is no earlier period.
 func findUsualRate(rates []float64) float64 { return findMedian(keepLast(rates, maxUsualPeriods)) }
-
-// findLastingRate is the usual rate without work that has begun in the last half hour.
-func findLastingRate(rates []float64) float64 { return min(findUsualRate(rates), findMedian(rates)) }
 
 func findMedian(rates []float64) float64 {
 	if len(rates) == 0 {

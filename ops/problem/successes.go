@@ -10,6 +10,8 @@ const (
 	MinRecoveredShare = 0.5
 	// MinNewLevelAge is how long after a fall a lower, but steady rate becomes the usual one.
 	MinNewLevelAge = time.Hour
+	// MinMissingCalls is how many successes must be missing before that is more than chance.
+	MinMissingCalls = 10
 	// maxSuccessesAge is how long a rate counts as the present one.
 	maxSuccessesAge = 5 * time.Minute
 )
@@ -23,9 +25,9 @@ type Successes struct {
 	UsualUntil    time.Time `json:",omitzero"` // zero unless the rate has fallen
 	LastSuccessBy time.Time `json:",omitzero"` // the end of the last period with a success
 
-	QueueRate      float64            `json:",omitempty"`
-	StoppedClients []StoppedClient    `json:",omitempty"`
-	RatesByClient  map[Client]float64 `json:"-"` // in the latest period; a stored map is never changed
+	QueueRate     float64            `json:",omitempty"`
+	ClientStops   []ClientStop       `json:",omitempty"`
+	RatesByClient map[Client]float64 `json:"-"` // in the latest period, without the provider's roles
 }
 
 // HasFallen reports whether no or hardly any statements succeed, compared with before.
@@ -42,7 +44,10 @@ func (s Successes) Continue(stored Successes) Successes {
 		return stored
 	}
 
-	s = s.AddStoppedClients(stored.StoppedClients)
+	s = s.AddClientStops(stored.ClientStops)
+	if s.hasFallenDuringRestart(stored) {
+		stored.UsualUntil = stored.At
+	}
 
 	recoveredShare := MaxFallenShare
 	if stored.Rate >= MaxFallenShare*stored.UsualRate { // only a part of the statements has stopped
@@ -60,4 +65,17 @@ func (s Successes) Continue(stored Successes) Successes {
 		s.LastSuccessBy = stored.LastSuccessBy
 	}
 	return s
+}
+
+// hasFallenDuringRestart compares with the stored rate if this process has no usual one.
+func (s Successes) hasFallenDuringRestart(stored Successes) bool {
+	if s.UsualRate > 0 || stored.HasFallen() || s.At.Sub(stored.At) > MinNewLevelAge {
+		return false
+	}
+
+	rate := s.Rate
+	if stored.QueueRate == 0 { // older versions count the job queue too
+		rate += s.QueueRate
+	}
+	return rate < MaxFallenShare*stored.UsualRate && stored.UsualRate-rate >= MinMissingCalls
 }
