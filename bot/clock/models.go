@@ -29,10 +29,8 @@ func (t *tick) newModelTask(target ops.Target) Task {
 // answers.
 func (s *Scheduler) announceMissingMigrations(ctx context.Context, state StateDB, target ops.Target) error {
 	notice, err := s.Releases.CheckMergedModels(ctx, target)
-	if err == nil && notice.Gap != nil {
-		err = release.ModelGaps.Update(ctx, state, target.Database, func(gap *release.ModelGap, _ time.Time) {
-			*gap = *notice.Gap
-		})
+	if err == nil {
+		err = storeModelGap(ctx, state, target, notice.Gap)
 	}
 	if err != nil || notice.Record.Event == "" {
 		return err
@@ -57,6 +55,17 @@ func (s *Scheduler) announceMissingMigrations(ctx context.Context, state StateDB
 		return err
 	}
 	return state.RecordAuditEntry(ctx, notice.Record)
+}
+
+// storeModelGap keeps the last gap if found is nil.
+func storeModelGap(ctx context.Context, state StateDB, target ops.Target, found *release.ModelGap) error {
+	return release.ModelGaps.Update(ctx, state, target.Database, func(gap *release.ModelGap, _ time.Time) {
+		if found == nil {
+			gap.IsOutdated = len(gap.Missing) > 0
+			return
+		}
+		*gap = *found
+	})
 }
 
 func formatModelKeyPrefix(target ops.Target) string { return "models " + target.Database + " " }

@@ -34,6 +34,10 @@ func (t Tools) findMissingMigration(records Records, now Reading) []problem.Prob
 		Summary:  migrations.ModelCheck{Missing: gap.Missing}.DescribeProblem(),
 		Fix:      migrations.MissingMigrationFix,
 	}
+	if gap.IsOutdated {
+		p.Fix = "dbbot could not check whether a newer commit repairs this. " + p.Fix
+	}
+
 	switch {
 	case gap.IsReleased:
 		p.Consequence = migrations.ReleasedModelsEffect

@@ -25,7 +25,7 @@ type ModelNotice struct {
 
 	LastRecordSeq int64 // identifies the new message
 
-	Gap *release.ModelGap // for answers, also if it is no news; nil if the models were not compared
+	Gap *release.ModelGap // for answers, also if it is no news; nil if the comparison has to wait
 }
 
 // CheckMergedModels compares the branch with its last commit whose models lacked nothing, so that later commits do not
@@ -67,9 +67,7 @@ func (t Tools) CheckMergedModels(ctx context.Context, target ops.Target) (notice
 		record.Outcome = releasedOutcome
 	}
 
-	if models.UncheckedReason == "" || len(models.Missing) > 0 {
-		notice.Gap = &release.ModelGap{Missing: models.Missing, IsReleased: isReleased}
-	}
+	notice.Gap = &release.ModelGap{Missing: models.Missing, IsReleased: isReleased}
 
 	if !isSameProblem || base != last.IdempotencyKey || isReleased != wasReleased {
 		notice.Record, notice.LastRecordSeq = record, last.Seq

@@ -9,4 +9,5 @@ var ModelGaps = task.Kind[ModelGap]{Name: "model_gaps", Version: 1}
 type ModelGap struct {
 	Missing    []string `json:",omitempty"` // see ModelCheck
 	IsReleased bool     `json:",omitempty"` // each gate has let such code pass
+	IsOutdated bool     `json:",omitempty"` // a later comparison was not possible
 }
