@@ -34,7 +34,7 @@ func (fh *failureHistory) findStoppedTraffic(moment time.Time) (stopped stoppedT
 	return stopped
 }
 
-// isLasting tells a statement of the application from that of a batch. It has run for an hour, or since the first reads.
+// isLasting is false for the statement of a batch, which has begun in the last hour.
 func (fh *failureHistory) isLasting(history *callHistory) bool {
 	wasAlwaysActive := history.activeSince.Sub(fh.firstReadAt) < minRegularPeriods*time.Minute
 	return wasAlwaysActive || history.usualUntil.Sub(history.activeSince) >= problem.MinNewLevelAge

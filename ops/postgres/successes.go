@@ -96,7 +96,8 @@ func (sh *successHistory) measurePeriod(now time.Time) successPeriod {
 	period := successPeriod{start: sh.periodStart, end: now, rates: map[problem.Client]float64{}}
 	var applicationCount int64
 	for client, count := range sh.periodCounts {
-		if count > 0 && ownership.IsApplicationRole(client.Role) { // the provider's services start and stop by themselves
+		// The provider's services start and stop by themselves.
+		if count > 0 && ownership.IsApplicationRole(client.Role) {
 			period.rates[client] = float64(count) / period.countMinutes()
 		}
 		if client != problem.JobQueue {

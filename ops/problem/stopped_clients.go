@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/dbbot/dbbot/ops"
 )
 
 // The values are dbbot's own choice.
@@ -40,14 +42,14 @@ type ClientStop struct {
 
 // ListStoppedClients returns the stops that last now.
 func (s Successes) ListStoppedClients() []ClientStop {
-	return slices.DeleteFunc(slices.Clone(s.ClientStops), func(stop ClientStop) bool { return !stop.HiddenSince.IsZero() })
+	return ops.Filter(s.ClientStops, func(stop ClientStop) bool { return stop.HiddenSince.IsZero() })
 }
 
 // AddClientStops updates stops with the latest period, and adds those that are not over, each client once.
 func (s Successes) AddClientStops(stops []ClientStop) Successes {
 	for _, stop := range stops {
 		stop = stop.update(s)
-		isListed := slices.ContainsFunc(s.ClientStops, func(other ClientStop) bool { return other.Client == stop.Client })
+		isListed := slices.ContainsFunc(s.ClientStops, func(c ClientStop) bool { return c.Client == stop.Client })
 		if !isListed && !stop.isOver(s.At) {
 			s.ClientStops = append(slices.Clip(s.ClientStops), stop)
 		}

@@ -53,7 +53,7 @@ func (b *browserPage) followStatusStep() {
 	b.approveAsLee("Request #1")
 
 	b.typeCommandOfStep()
-	b.waitForMessage("orders is healthy")
+	b.waitForMessage("🟢") // its title depends on whether dbbot has compared the statements yet
 }
 
 func (b *browserPage) followMistakeStep() {

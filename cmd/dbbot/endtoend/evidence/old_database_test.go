@@ -104,7 +104,7 @@ func (o oldTeam) takeBackup() string {
 
 func (o oldTeam) expectHealthyStatus() string {
 	status := o.askInSlack("status shop")
-	if !worldtest.MatchesPattern(status, "🟢 shop is healthy…old, verified…") {
+	if !worldtest.MatchesPattern(status, "🟢 …old, verified…") {
 		o.T.Errorf("want a green status, got:\n%s", status)
 	}
 	return status
