@@ -57,18 +57,13 @@ func (d DatabaseStatus) isIncident(r command.Report) bool {
 	return d.isDown() || d.mayFailRequests(r) || hasRollbacks || hasStopped
 }
 
-// summarizeFigures has the figures that help in an incident, in one line.
+// summarizeFigures has the figures that help in an incident, in one line of a phone.
 func (d DatabaseStatus) summarizeFigures() string {
-	var backup string
-	if d.backups.Configured {
-		backup = d.describeBackupInSentence()
-	}
-
 	var longestQuery string
 	if checks.RunsSlowQuery(d.Status.Activity.Value) {
 		longestQuery = d.describeSlowQueries()
 	}
-	return answer.JoinNonEmpty(" · ", d.ConnectionsFigure(), longestQuery, backup)
+	return answer.JoinNonEmpty(" · ", d.ConnectionsFigure(), longestQuery)
 }
 
 // hasMigrationProblem reports whether a problem contradicts "up to date", although no file is pending.

@@ -40,7 +40,7 @@ func testStatusIsShownAndShared(t *testing.T, browser context.Context, address s
 	page.typeKeys("/db status orders\r")
 	const last = `#log article:last-of-type `
 	page.waitVisible(last + `[data-action-id^="share"]`)
-	page.expectText(last, `orders · production`, `[Bb]ackup .*verified`)
+	page.expectText(last, `orders · production`, `\d+ of \d+`)
 	page.click(last + `[data-action-id^="details"]`)
 	page.waitVisible(last + `[data-action-id^="less"]`)
 	page.expectText(last, `PostgreSQL 1\d`, `Blocked sessions`)
