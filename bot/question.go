@@ -33,7 +33,7 @@ func (i *interaction) authoriseAndAnswer(call command.BoundCall, parseErr error)
 	guess, isGuess := errors.AsType[parse.RefusedGuess](err)
 	switch {
 	case guess.IsComplaint:
-		return i.answerWithProblemsOrRefuse(guess.Status, ops.Unknown, err)
+		return i.answerWithProblemsOrRefuse(guess.Status, err)
 	case guess.IsAmbiguous:
 		return i.refuseAmbiguousSentence(guess.Status, err)
 	case isGuess, errors.Is(err, parse.ErrUnclearSentence), errors.Is(err, parse.ErrNoErrorInMessage):
@@ -49,49 +49,63 @@ func (i *interaction) authoriseAndAnswer(call command.BoundCall, parseErr error)
 	return result, err
 }
 
-// refuseAmbiguousSentence puts the status first if it has a critical problem. It wakes no database otherwise.
-func (i *interaction) refuseAmbiguousSentence(call ops.CommandCall, refusal error) (questionAnswer, error) {
-	withProblem, err := i.refuseSentence(refusal)
-	if err != nil {
-		return questionAnswer{}, err
+// refuseAmbiguousSentence puts a critical problem first if the sentence is about its database.
+func (i *interaction) refuseAmbiguousSentence(status ops.CommandCall, refusal error) (questionAnswer, error) {
+	result := i.readCriticalProblems(status)
+	if result.view.Short == nil {
+		return i.endRefusalWithProblem(refusal, result)
 	}
-	if status, err := i.answerWithProblemsOrRefuse(call, ops.Critical, refusal); err == nil {
-		return status, nil
-	}
-	return withProblem, nil
+
+	result.view = *result.view.Short
+	i.addRefusal(&result.view, refusal)
+	return result, nil
 }
 
-// answerWithProblemsOrRefuse puts a status before the refusal of a sentence, if the status has at least this severity.
-func (i *interaction) answerWithProblemsOrRefuse(
-	call ops.CommandCall, severity ops.Severity, refusal error,
-) (questionAnswer, error) {
+// answerWithProblemsOrRefuse puts a status before the refusal of a sentence, unless the status is OK.
+func (i *interaction) answerWithProblemsOrRefuse(call ops.CommandCall, refusal error) (questionAnswer, error) {
 	status, err := i.authoriseAndAnswer(i.bot.Commands.Bind(call))
-	if err != nil || status.view.Short == nil || status.view.FirstAnswer().Severity < severity {
+	if err != nil || status.view.Short == nil || status.view.FirstAnswer().Severity < ops.Unknown {
 		return questionAnswer{}, refusal
 	}
 
+	i.addRefusal(status.view.Short, refusal)
+	return status, nil
+}
+
+func (i *interaction) addRefusal(view *answer.View, refusal error) {
 	if withHelp, hasHelp := errors.AsType[*refusalWithHelp](refusal); hasHelp { // the status is the answer
 		refusal = withHelp.error
 	}
 
 	reason := errorView(refusal, i.reference)
-	status.view.Short.AddParagraph(ops.NoSeverity, reason.Lead).Buttons = reason.Buttons
-	return status, nil
+	view.AddParagraph(ops.NoSeverity, reason.Lead).Buttons = reason.Buttons
 }
 
-// refuseSentence ends the refusal with a critical problem, if there is one. It has the permissions of a status, but
-// wakes no database.
+// refuseSentence ends the refusal with a critical problem, if there is one.
 func (i *interaction) refuseSentence(refusal error) (questionAnswer, error) {
+	return i.endRefusalWithProblem(refusal, i.readCriticalProblems(statusCall))
+}
+
+// readCriticalProblems has the permissions of a status, but wakes no database. After an error, the result is empty,
+// because the refusal of the sentence is the answer.
+func (i *interaction) readCriticalProblems(status ops.CommandCall) questionAnswer {
 	path := i.commandPath
-	authorised, err := i.authoriseQuestion(i.bot.Commands.Bind(statusCall))
+	authorised, err := i.authoriseQuestion(i.bot.Commands.Bind(status))
 	i.commandPath = path // the person has not asked for a status
 	if err != nil {
-		return questionAnswer{}, refusal
+		return questionAnswer{}
 	}
 
 	authorised.asker.WantsOnlyProblems = true
 	result, err := i.answerAuthorisedQuestion(authorised)
-	if err != nil || len(result.view.Parts) == 0 {
+	if err != nil {
+		return questionAnswer{}
+	}
+	return result
+}
+
+func (i *interaction) endRefusalWithProblem(refusal error, result questionAnswer) (questionAnswer, error) {
+	if len(result.view.Parts) == 0 {
 		return questionAnswer{}, refusal
 	}
 

@@ -3,8 +3,11 @@ package bot
 import (
 	"context"
 	"regexp"
+	"strings"
 	"testing"
+	"time"
 
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
@@ -38,5 +41,23 @@ func TestUnclearSentenceEndsWithAProblemThatTheAskerMayRead(t *testing.T) {
 		if got := w.askQuestion(test.user, "vouchers look funny"); !regexp.MustCompile(test.pattern).MatchString(got) {
 			t.Errorf("%s: got %q, want a match of %s", name, got, test.pattern)
 		}
+	}
+}
+
+func TestAmbiguousSentenceReadsTheProblemsOnce(t *testing.T) {
+	w := newBotFixture(t)
+	readCount := 0
+	w.answer = func(context.Context, command.Asker, []ops.Target) (answer.View, error) {
+		readCount++
+		return answer.View{Short: answer.NewShort(ops.Critical, "Trouble")}, nil
+	}
+	i := w.newInteraction(t.Context(), "command", personID("U0ANA"), chat.Location{Team: testTeam}, time.Now())
+	defer i.finishAndLog()
+
+	got, err := i.refuseAmbiguousSentence(statusCall, &ops.Error{Message: "Not sure."})
+
+	text := got.view.FormatText()
+	if err != nil || got.view.Title != "Trouble" || !strings.Contains(text, "Not sure.") || readCount != 1 {
+		t.Errorf("got %q, %v after %d reads; want the problem and the refusal after one", text, err, readCount)
 	}
 }

@@ -34,6 +34,15 @@ func TestComplaintWithoutADatabaseIsAboutProduction(t *testing.T) {
 		{"the site is slow", "", all, []ops.Target{billing, Reporting}, "billing"},
 		{"customers cannot check out on staging", "orders", all, all, "reporting"},
 		{"the staging site is down", "", all, all, "reporting"},
+		{"staging is down", "", all, all, "reporting"},
+		{"reporting hangs", "", all, all, "reporting"},
+		{"checkout is broken, it works on staging", "", all, all, "orders billing reporting"},
+		{"the site is slow but staging is fine", "", all, all, "orders billing reporting"},
+		{"the site is down since we merged staging", "orders", all, all, "orders billing reporting"},
+		{"staging is fine but the site is down", "", all, all, "orders billing reporting"},
+		{"customers cannot check out, no problem on staging", "", all, all, "orders billing reporting"},
+		{"customers cannot pay since the test on staging", "", all, all, "orders billing reporting"},
+		{"login fails, unlike staging", "", all, all, "orders billing reporting"},
 		{"sandbox is broken", "", all, all, "sandbox"},
 		{"is prod ok?", "", all, all, "orders billing"},
 		{"is everything ok?", "", all, all, "orders billing reporting sandbox"},
@@ -78,26 +87,59 @@ func TestComplaintSaysWhichDatabasesItLeavesOut(t *testing.T) {
 func TestRefusedSentenceHasTheStatusOfItsDatabases(t *testing.T) {
 	commands := AllCommands(Tools{Targets: ShopTargets})
 	for line, want := range map[string]string{
-		"nothing loads since the backup":      "complaint: status orders",
-		"nothing is loading since the backup": "complaint: status orders",
-		"staging is weird since the rollback": "complaint: status reporting",
-		"can you roll back the thing":         "ambiguous: status orders",
-		"nothing to migrate":                  "ambiguous: status orders",
-		"backup":                              "",
-		"backup orders":                       "",
-		"take a backup please":                "",
+		"nothing loads since the backup":            "complaint: status orders",
+		"nothing is loading since the backup":       "complaint: status orders",
+		"staging is weird since the rollback":       "complaint: status reporting",
+		"nothing loads since the backup of staging": "complaint: status ",
+		"can you roll back the thing":               "ambiguous: status orders",
+		"nothing to migrate":                        "ambiguous: status orders",
+		"backup":                                    "",
+		"backup orders":                             "",
+		"take a backup please":                      "",
 	} {
 		_, err := commands.ParseLine(line)
 
+		guess, _ := errors.AsType[parse.RefusedGuess](err)
+		status := command.FormatCall(guess.Status) + " " + strings.Join(guess.Status.ComplaintDatabases, " ")
 		got := ""
-		switch guess, _ := errors.AsType[parse.RefusedGuess](err); {
+		switch {
 		case guess.IsComplaint:
-			got = "complaint: " + command.FormatCall(guess.Status)
+			got = "complaint: " + status
 		case guess.IsAmbiguous:
-			got = "ambiguous: " + command.FormatCall(guess.Status)
+			got = "ambiguous: " + status
 		}
 		if err == nil || got != want {
 			t.Errorf("%s: got %q, %v; want %q", line, got, err, want)
 		}
+	}
+}
+
+func TestStatusOfARefusedSentenceIsLimitedLikeAComplaint(t *testing.T) {
+	statuses := FakeStatus{Orders.Database: HealthyStatus(Orders), Reporting.Database: DownStatus(Reporting)}
+	commands := AllCommands(NewStatusTools(statuses, ShopTargets...))
+	_, err := commands.ParseLine("nothing loads since the backup")
+	guess, _ := errors.AsType[parse.RefusedGuess](err)
+	status, err := commands.Bind(guess.Status)
+	testkit.FailOnError(t, err)
+
+	view, err := status.Answer(t.Context(), Ana, status.Targets)
+	testkit.FailOnError(t, err)
+	if text := view.FirstAnswer().FormatText(); !strings.Contains(text, "Not included: reporting.") {
+		t.Errorf("got %s, want a note about reporting", text)
+	}
+
+	asker := Ana
+	for _, asker.WantsOnlyProblems = range []bool{false, true} {
+		view, err = status.Answer(t.Context(), asker, []ops.Target{Reporting})
+		testkit.FailOnError(t, err)
+		if view.Short == nil || view.Short.Severity != ops.Critical {
+			t.Errorf("got %s, want the outage first for somebody who reads only reporting", view.FormatText())
+		}
+	}
+
+	view, err = status.Answer(t.Context(), asker, status.Targets)
+	testkit.FailOnError(t, err)
+	if view.Short != nil || !strings.Contains(view.FormatText(), "Also: reporting") {
+		t.Errorf("got %s, want the outage of reporting only as a last line", view.FormatShortAndDetails())
 	}
 }

@@ -54,12 +54,26 @@ func (t Tools) withRecords(ctx context.Context, targets []ops.Target) Tools {
 	return t
 }
 
-// answerOnlyProblems returns the line that would end the answer to a guessed question.
+// answerOnlyProblems returns the line that would end the answer to a guessed question. If the sentence is about a
+// database with a critical problem, the view also has a short form, which can begin an answer.
 func (t Tools) answerOnlyProblems(ctx context.Context, asker command.Asker, targets []ops.Target) answer.View {
 	asker.IsGuessed = true
 	reports := t.withRecords(ctx, targets).readProblemsOfAll(ctx, "", asker, targets)
+	view := statusQuestion.MentionCriticalProblem(answer.View{}, reports)
 
-	return statusQuestion.MentionCriticalProblem(answer.View{}, reports)
+	chosen, leftOutNotes := limitToComplaint(asker, targets)
+	for i, target := range targets {
+		if !slices.Contains(chosen, target) { // an empty report remains, so that each problem names its database
+			reports[i] = command.Report{ReportHeader: postgres.ReportHeader{Target: target}}
+		}
+	}
+
+	short := command.ReportQuestion{}.PutProblemsFirst(answer.View{}, reports, nil).Short
+	if short != nil && short.Severity == ops.Critical {
+		short.Buttons = append(short.Buttons, command.CallButton(command.StatusInfo.Call()))
+		view.Short = new(short.WithNotes(leftOutNotes...))
+	}
+	return view
 }
 
 func (t Tools) answerWithProblems(

@@ -67,10 +67,12 @@ func (c CommandSet) reportsTrouble(words []Word, matches []phraseMatch) bool {
 	return hasFailureWord(texts) || meansStatus && !containsAny(texts, healthWords) || complainsAboutFeature(words, matches)
 }
 
-// listComplaintDatabases returns the databases that a sentence names. If it names none, it is about production, the
-// channel's database and the applications that it names. The result is empty if no database is left out.
+// listComplaintDatabases returns the databases that a sentence names. Unless it is clearly only about these, it is also
+// about production, the channel's database and the applications that it names. The result is empty if no database is
+// left out.
 func (c CommandSet) listComplaintDatabases(words []Word) []string {
 	named := c.listNamedDatabases(words)
+	isOnlyAboutNamed := len(named) > 0 && c.locatesFailureAtName(words)
 	var ofApps []ops.Target
 	for _, w := range words[:min(len(words), maxCorrectedWords)] {
 		if app, isApp := c.findApp(w); isApp {
@@ -80,8 +82,8 @@ func (c CommandSet) listComplaintDatabases(words []Word) []string {
 
 	hasProduction := slices.ContainsFunc(c.databases, ops.Target.IsProduction)
 	chosen := ops.Filter(c.databases, func(t ops.Target) bool {
-		if len(named) > 0 {
-			return slices.Contains(named, t)
+		if isNamed := slices.Contains(named, t); isNamed || isOnlyAboutNamed {
+			return isNamed
 		}
 		return !hasProduction || t.IsProduction() || t.Database == c.defaultDatabase || slices.Contains(ofApps, t)
 	})
@@ -89,6 +91,31 @@ func (c CommandSet) listComplaintDatabases(words []Word) []string {
 		return nil
 	}
 	return DatabaseNames(chosen)
+}
+
+// contrastWords show that a sentence also says where something works.
+var contrastWords = strings.Fields("although but except fast fine good green healthy ok okay passed passes though " +
+	"unlike whereas worked works")
+
+// locatesFailureAtName reports whether a sentence makes one claim, whose subject or place is a database: "staging is
+// down", "login fails on staging". People also name a database as a comparison or as a cause.
+func (c CommandSet) locatesFailureAtName(words []Word) bool {
+	words = splitQuotedTexts(words)
+	texts := plainTexts(words)
+	failures := ops.Filter(texts, func(text string) bool { return slices.Contains(allFailureWords, text) })
+	i := slices.IndexFunc(words, func(w Word) bool { return len(c.listNamedDatabases([]Word{w})) > 0 })
+	if i < 0 || len(failures) > 1 || containsAny(texts, contrastWords) {
+		return false
+	}
+
+	if i > 0 && slices.Contains([]string{"on", "in"}, texts[i-1]) {
+		return !containsAny(texts[:i], []string{"since", "after", "because"})
+	}
+	predicate, _ := ops.Find(texts[i+1:], func(text string) bool {
+		return !slices.Contains(command.ComplaintSubjects, text)
+	})
+	isSubject := i == 0 || (i == 1 && texts[0] == "the")
+	return isSubject && (predicate == "is" || slices.Contains(failures, predicate))
 }
 
 // listNamedDatabases returns the databases that a sentence names, directly or by their environment.

@@ -44,7 +44,9 @@ type RefusedGuess struct {
 	IsComplaint bool // the sentence says that something does not work
 	IsAmbiguous bool // the sentence may mean several commands
 
-	Status ops.CommandCall // of the databases that the sentence is about
+	Status ops.CommandCall // its ComplaintDatabases are those that the sentence is about
+
+	path string // of the most likely command; empty if there is none
 }
 
 func (r RefusedGuess) Unwrap() error { return r.error }
@@ -62,12 +64,12 @@ func (c CommandSet) markRefusedGuess(words []Word, allMatches []phraseMatch, ref
 		return refusal
 	}
 
-	status := command.StatusInfo.Call()
-	if names := c.listComplaintDatabases(words); len(names) > 0 {
-		status = command.StatusInfo.DatabaseCall(names[0])
-		if len(names) > 1 {
-			status.Args[command.RequiredDatabaseArg.Name] = names
-		}
+	guess := RefusedGuess{error: refusal, IsComplaint: complains, IsAmbiguous: isAmbiguous}
+	guess.Status = command.StatusInfo.Call()
+	guess.Status.IsGuessed = true
+	guess.Status.ComplaintDatabases = c.listComplaintDatabases(words)
+	if len(matches) > 0 {
+		guess.path = matches[0].Path
 	}
-	return RefusedGuess{error: refusal, IsComplaint: complains, IsAmbiguous: isAmbiguous, Status: status}
+	return guess
 }
