@@ -62,24 +62,31 @@ func TestForwardedErrorIsAnsweredAndForwardedCommandDoesNotRun(t *testing.T) {
 
 func TestOnlyWordsAboutAnAlertReferToIt(t *testing.T) {
 	t.Parallel()
-	commands := commandtest.AllCommands(wiredtest.Tools{Targets: commandtest.ShopTargets}).WithDefaultDatabase("orders")
+	commands := commandtest.AllCommands(wiredtest.Tools{Targets: commandtest.ShopTargets})
 
 	for want, lines := range map[bool][]string{
 		true: {
 			"", "?", "why?", "WHY", "what does this mean?", "what does this error mean?", "explain this", "explain",
 			"any idea?", "help with this", "can you check this", "what's going on", "is it the database?", "cause",
 			"how do we fix that?", "what happened", "was ist das?", "can you take a look", "what is this on staging?",
+			"can you look at this", "what does this deadlock mean?", "why is this column missing?",
+			"what caused this exception?", "what is the reason for this?",
 		},
 		false: {
 			"status", "status orders", "orders", "help", "help locks", "locks", "logs", "show me the largest tables",
 			"backup now orders -- because of this", "backup now", "cancel this", "status ordrs", "explain SELECT 1",
 			"ERROR: deadlock detected", "why ERROR: deadlock detected", "thanks", "is prod ok?",
+			"who is blocking it?", "when was the last backup before this?", "which migrations ran before this?",
+			"what are the slow queries here", "how many connections are open here?", "what changed before this?",
+			"is there a backup from before it happened", "any logs for this?", "can you roll it back",
 		},
 	} {
 		for _, line := range lines {
-			call, err := commands.ParseLine(line)
-			if got := parse.RefersToMessage(line, call, err); got != want {
-				t.Errorf("%q (%s, %v): got %t, want %t", line, call.Call, err, got, want)
+			for _, channelDatabase := range []string{"", "orders"} {
+				call, err := commands.WithDefaultDatabase(channelDatabase).ParseLine(line)
+				if got := parse.RefersToMessage(line, call, err); got != want {
+					t.Errorf("%q (%s, %v): got %t, want %t", line, call.Call, err, got, want)
+				}
 			}
 		}
 	}

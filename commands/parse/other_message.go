@@ -1,6 +1,7 @@
 package parse
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
@@ -42,6 +43,12 @@ var (
 		command.CauseInfo.Path, command.CheckInfo.Path, command.DiagnoseInfo.Path,
 		command.ExplainInfo.Path, command.HelpInfo.Path,
 	}
+	// generalQuestions are what the parser makes of words about any error. Other commands have their own subject.
+	generalQuestions = slices.Concat(explainingCommands, []string{
+		command.LogsInfo.Path, command.StatusInfo.Path, command.TimelineInfo.Path,
+	})
+	// meaningWords ask about the alert, even beside the subject of a command: "what does this deadlock mean?".
+	meaningWords = strings.Fields("explain mean means")
 )
 
 // RefersToMessage reports whether a line asks about the message that it replies to, and is no request of its own.
@@ -55,12 +62,33 @@ func RefersToMessage(line string, call command.BoundCall, parseErr error) bool {
 		return false
 	case len(texts) == 0, strings.Trim(line, "? ") == "":
 		return true
+	case texts[0] == command.ExplainInfo.Path && len(texts) > 1: // a statement may follow, but lack its database
+		return containsAny(texts[1:], referringWords)
 	case command.IsPathWord(texts[0]) && !slices.Contains(explainingCommands, texts[0]):
 		return false
 	}
 
 	isUnclear := errors.Is(parseErr, ErrNoCommand) || errors.Is(parseErr, ErrUnclearSentence)
-	return isUnclear || containsAny(texts, referringWords)
+	guess, _ := errors.AsType[RefusedGuess](parseErr)
+	path := cmp.Or(call.Path, guess.path)
+	switch {
+	case isUnclear, containsAny(texts, meaningWords):
+		return true
+	case path != "" && !slices.Contains(generalQuestions, path):
+		return false
+	}
+	return hasReferringWord(texts)
+}
+
+// hasReferringWord ignores a word that only says which period or log is meant: "what changed before this?".
+func hasReferringWord(texts []string) bool {
+	for i, text := range texts {
+		isLimit := i > 0 && slices.Contains([]string{"after", "before", "for", "since"}, texts[i-1])
+		if slices.Contains(referringWords, text) && !isLimit {
+			return true
+		}
+	}
+	return false
 }
 
 // HasStatement reports whether a call is about SQL that the person has typed.
