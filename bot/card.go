@@ -86,7 +86,7 @@ func (c CardSupplement) cardFacts(r approval.Request) (facts requests.CardFacts)
 	if c.Rehearsal != nil {
 		facts.Rehearsal = &c.Rehearsal.Section
 	}
-	if c.CheckCount > 0 {
+	if c.CheckCount > 0 && c.Section.Title != "" { // a check without data leaves no section
 		facts.FollowUp = &c.Section
 	}
 	return facts

@@ -36,3 +36,10 @@ func TestCardAndFormOfOlderVersionHaveNoBuildWarnings(t *testing.T) {
 		t.Errorf("got %+v, want the token and no warning", got)
 	}
 }
+
+func TestCheckWithoutDataAddsNothingToTheCard(t *testing.T) {
+	t.Parallel()
+	if facts := (CardSupplement{CheckCount: 2}).cardFacts(approval.Request{}); facts.FollowUp != nil {
+		t.Errorf("follow-up = %+v, want none", facts.FollowUp)
+	}
+}

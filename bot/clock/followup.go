@@ -155,8 +155,9 @@ func (s *Scheduler) checkAfterChangeAndUpdateCard(
 			thread.Buttons = append(thread.Buttons, requests.BlamedUndoButtons(r)...)
 		}
 	}
-	if !hasData {
-		return nil
+	if !hasData { // the check counts, or each tick would repeat it
+		supplement.CheckCount = dueCount
+		return state.SupplementCard(ctx, card, supplement.Encode())
 	}
 	var replies []statedb.Message
 	if result.ThreadView != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/platform/logsource"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // addFinishedMigration returns a migration of orders that has just ended.
@@ -122,6 +123,28 @@ func TestLaterReleaseLimitsFollowUpAndKeepsItsEarlierWarning(t *testing.T) {
 	}
 	if got := bot.ParseCardSupplement(n.supplements[id]); got.Section.Severity != ops.Warning || got.CheckCount != 2 {
 		t.Errorf("card supplement = %+v, want the warning after the second check", got)
+	}
+}
+
+func TestFollowUpWithoutDataAsksVercelOnlyAtItsChecks(t *testing.T) {
+	n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
+	n.FollowUp = func(context.Context, approval.Request, alarm.State) (f incidents.FollowUp, ok bool) {
+		return f, false
+	}
+	id := n.addFinishedMigration(t, "ana migrates")
+	web := &rolledBackApp{}
+	n.Apps = []command.App{{Name: "web", Target: orders, Deployments: web}}
+
+	for range 70 {
+		n.now = n.now.Add(minute)
+		testkit.FailOnError(t, n.checkAfterChangesAndUpdateCards(t.Context(), n.fakeStateDB))
+	}
+
+	if web.readCount != len(followUpTimes) {
+		t.Errorf("Vercel was asked %d times, want %d", web.readCount, len(followUpTimes))
+	}
+	if got := bot.ParseCardSupplement(n.supplements[id]).Section; got.Title != "" {
+		t.Errorf("card section = %+v, want none", got)
 	}
 }
 
