@@ -3,6 +3,7 @@ package backups
 import (
 	"cmp"
 	"context"
+	"sync"
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -17,20 +18,29 @@ const lostRowsTimeout = 20 * time.Second
 // maxNamedLostTables is how many tables with lost rows a sentence names.
 const maxNamedLostTables = 3
 
-// ListLostRows returns the tables of the live database that have fewer rows than in a backup.
-func ListLostRows(ctx context.Context, reader BackupReader, b backup.Backup) ([]backup.TableCount, error) {
-	ctx, cancel := context.WithTimeout(ctx, lostRowsTimeout)
-	defer cancel()
+// LostRowsLister returns the tables of the live database that have fewer rows than in a backup.
+type LostRowsLister func(backup.Backup) ([]backup.TableCount, error)
 
-	live, err := reader.ReadLiveTables(ctx, b.Database)
-	if err != nil {
-		return nil, err
+// NewLostRowsLister is for the backups of one database. It counts the live tables only at its first use.
+func NewLostRowsLister(ctx context.Context, reader BackupReader) LostRowsLister {
+	var count sync.Once
+	var live []backup.LiveTable
+	var countErr error
+
+	return func(b backup.Backup) ([]backup.TableCount, error) {
+		ctx, cancel := context.WithTimeout(ctx, lostRowsTimeout)
+		defer cancel()
+
+		count.Do(func() { live, countErr = reader.ReadLiveTables(ctx, b.Database) })
+		if countErr != nil {
+			return nil, countErr
+		}
+		withContents, err := reader.Get(ctx, b.Database, b.ID)
+		if err != nil {
+			return nil, err
+		}
+		return withContents.ListLostRows(live), nil
 	}
-	withContents, err := reader.Get(ctx, b.Database, b.ID)
-	if err != nil {
-		return nil, err
-	}
-	return withContents.ListLostRows(live), nil
 }
 
 // DescribeLostRows returns "300 rows of orders and 2 rows of users".
@@ -74,26 +84,27 @@ func FindOtherBackups(ctx context.Context, reader BackupReader, database string,
 	others.newer, _ = backup.FindNewerRestorable(stored.Backups, restored)
 
 	// Afterwards, returned rows of the older backup could make up for the number of missing newer ones.
-	if lost, err := others.listLostRows(ctx, others.newer); err == nil {
+	if lost, err := NewLostRowsLister(ctx, reader).listInLiveTables(others.newer); err == nil {
 		others.lostFirst = lost
 	}
 	return others
 }
 
-// listLostRows omits dropped tables, because a migration may have dropped or renamed them on purpose. b may be zero.
-func (o OtherBackups) listLostRows(ctx context.Context, b backup.Backup) ([]backup.TableCount, error) {
+// listInLiveTables omits dropped tables: a migration may have dropped or renamed them on purpose. b may be zero.
+func (l LostRowsLister) listInLiveTables(b backup.Backup) ([]backup.TableCount, error) {
 	if b.ID == "" {
 		return nil, nil
 	}
 
-	lost, err := ListLostRows(ctx, o.reader, b)
+	lost, err := l(b)
 	return ops.Filter(lost, func(table backup.TableCount) bool { return table.IsLive }), err
 }
 
 // AddToResult says which of the other backups has rows that are still missing after the restore.
 func (o OtherBackups) AddToResult(ctx context.Context, view *answer.View) {
-	newer, hasNewerRows := o.describeNewerBackup(ctx)
-	older := cmp.Or(o.describeOlderBackup(ctx), o.offerPreviousBackup())
+	lister := NewLostRowsLister(ctx, o.reader)
+	newer, hasNewerRows := o.describeNewerBackup(lister)
+	older := cmp.Or(o.describeOlderBackup(lister), o.offerPreviousBackup())
 	if hasNewerRows {
 		view.AddResults(newer, older)
 	} else { // people who go back from backup to backup have seen the newer ones
@@ -116,8 +127,8 @@ func (o OtherBackups) offerPreviousBackup() *answer.Section {
 }
 
 // describeNewerBackup returns only a note, because users may have deleted the rows on purpose.
-func (o OtherBackups) describeNewerBackup(ctx context.Context) (_ *answer.Section, hasRows bool) {
-	lost, err := o.listLostRows(ctx, o.newer)
+func (o OtherBackups) describeNewerBackup(lister LostRowsLister) (_ *answer.Section, hasRows bool) {
+	lost, err := lister.listInLiveTables(o.newer)
 	started := answer.MomentSpan(o.newer.Started)
 	section := &answer.Section{
 		ID: "newer_backup", Title: "Newer backup",
@@ -143,8 +154,8 @@ func (o OtherBackups) describeNewerBackup(ctx context.Context) (_ *answer.Sectio
 }
 
 // describeOlderBackup returns nil unless its tables have more rows.
-func (o OtherBackups) describeOlderBackup(ctx context.Context) *answer.Section {
-	lost, err := o.listLostRows(ctx, o.older)
+func (o OtherBackups) describeOlderBackup(lister LostRowsLister) *answer.Section {
+	lost, err := lister.listInLiveTables(o.older)
 	if err != nil || len(lost) == 0 {
 		return nil
 	}

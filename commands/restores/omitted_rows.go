@@ -148,7 +148,8 @@ func (t Tools) omittedLossSection(
 	}
 
 	// The alarm watches only large tables, so the same mistake may have emptied small ones.
-	lost, err := backups.ListLostRows(ctx, t.BackupReader, lacking)
+	listLostRows := backups.NewLostRowsLister(ctx, t.BackupReader)
+	lost, err := listLostRows(lacking)
 	look := command.RewindLookInfo.Call(string(lacking.ID), wanted.Target.Database)
 	switch {
 	case err != nil:

@@ -190,8 +190,9 @@ func (t Tools) offerEarlierBackup(
 		return
 	}
 
-	lostSinceLater, laterErr := backups.ListLostRows(ctx, t.BackupReader, later)
-	lostSinceEarlier, earlierErr := backups.ListLostRows(ctx, t.BackupReader, earlier)
+	listLostRows := backups.NewLostRowsLister(ctx, t.BackupReader)
+	lostSinceLater, laterErr := listLostRows(later)
+	lostSinceEarlier, earlierErr := listLostRows(earlier)
 
 	age := stored.ReadAt.Sub(backup.FindSuccessor(stored.Backups, earlier.ID).Started)
 	isRepaired := earlierErr == nil && len(lostSinceEarlier) == 0

@@ -1,6 +1,7 @@
 package restores_test
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"testing"
@@ -167,5 +168,36 @@ func TestResultOfRestoreNamesOtherBackupsWithMissingRows(t *testing.T) {
 		if !strings.Contains(text, tt.want) || hasButton != (tt.want != "") {
 			t.Errorf("%s: got\n%s\nwith a button: %t, want %q", name, text, hasButton, tt.want)
 		}
+	}
+}
+
+type countingStore struct {
+	FakeBackupStore
+	counts int
+}
+
+func (cs *countingStore) ReadLiveTables(ctx context.Context, database string) ([]backup.LiveTable, error) {
+	cs.counts++
+	return cs.FakeBackupStore.ReadLiveTables(ctx, database)
+}
+
+func TestTwoBackupsAreComparedWithOneCountOfLiveTables(t *testing.T) {
+	contents, _ := backupsAfterLoss()
+	store := &countingStore{FakeBackupStore: FakeBackupStore{Contents: contents}}
+	store.Live = listLiveTables(contents.Backups[0], 50)
+
+	others := backups.FindOtherBackups(t.Context(), store, "orders", contents.Backups[1].ID)
+	store.counts = 0
+	others.AddToResult(t.Context(), &answer.View{Short: answer.NewShort(ops.OK, "Restored")})
+	if store.counts != 1 {
+		t.Errorf("the result of a restore counted %d times, want once", store.counts)
+	}
+
+	store.counts = 0
+	tools := BackupTools(contents)
+	tools.BackupReader = store
+	Ask(t, tools, Ana, "restore orders")
+	if store.counts != 1 {
+		t.Errorf("the offer of a backup counted %d times, want once", store.counts)
 	}
 }
