@@ -36,6 +36,7 @@ type Services struct {
 
 	databases.Readers
 	ReadErrorFacts func(ctx context.Context, database string, pasted errorcause.Error) errorfacts.Report
+	CheckStatement incidents.StatementChecker
 	Sessions       databases.SessionEnder
 	Endpoints      incidents.EndpointReader
 	Queries        queries.Service

@@ -46,7 +46,6 @@ type Tools struct {
 func NewTools(s Services) Tools {
 	t := Tools{Targets: s.Targets, Databases: s.Databases, Apps: s.Apps, Policy: s.Policy, Operator: s.Operator}
 
-	t.Servers = newServerTools(s)
 	t.Requests = newRequestTools(s)
 	t.Backups = newBackupTools(s)
 	t.Problems = newProblemTools(s)
@@ -60,6 +59,10 @@ func NewTools(s Services) Tools {
 	t.Releases = newReleaseTools(s, t)
 
 	t.Incidents = newIncidentTools(s, t)
+	s.ReadStatus = t.Incidents.WithBlameByError(s.ReadStatus)
+	s.ReadStatusForAlarms = t.Incidents.WithBlameByError(s.ReadStatusForAlarms)
+
+	t.Servers = newServerTools(s)
 	t.Overview = newOverviewTools(s, t)
 	return t
 }
@@ -201,6 +204,8 @@ func newIncidentTools(s Services, t Tools) incidents.Tools {
 		BackupStores: s.BackupReader,
 
 		FindLastFailure: s.FindLastFailure,
+		ReadStatus:      s.ReadStatus,
+		CheckStatement:  s.CheckStatement,
 
 		Backups:          t.Backups,
 		Migrations:       t.Migrations,

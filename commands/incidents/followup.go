@@ -50,6 +50,8 @@ type changeEffects struct {
 	failure  ops.Finding // of statements; zero if an alarm or the readings say the same
 	alarms   []alarm.Alarm
 	schema   releases.SchemaHistory
+
+	hasBrokenStatement bool // PostgreSQL's error names what the request has dropped; checked only after a later change
 }
 
 type appErrors struct {
@@ -78,36 +80,62 @@ func (t Tools) FindProblemsSinceChange(
 	for _, incident := range slices.Concat(currentAlarms.RecentlyEnded, currentAlarms.Open) {
 		for _, found := range incident.Alarms {
 			beganAfterStart := found.FirstSeenAt.After(r.StartedAt.Add(t.maxDetectionDelay(found)))
-			beganInPeriod := beganAfterStart && a.isInPeriod(cmp.Or(found.Since, found.FirstSeenAt))
-			if found.Database == r.Target.Database && beganInPeriod && !found.IsAboutDbbot() {
+			isNew := beganAfterStart && a.isAfterStart(cmp.Or(found.Since, found.FirstSeenAt))
+			if found.Database == r.Target.Database && isNew && !found.IsAboutDbbot() {
 				a.alarms = append(a.alarms, found)
 			}
 		}
 	}
-	if slices.ContainsFunc(a.apps, func(app appErrors) bool { return len(app.issues) > 0 }) {
+
+	failure := t.findFailureSince(r)
+	var statementErrors []string
+	if next.Name != "" {
+		statementErrors = t.readStatementErrors(ctx, r.Target.Database, a.alarms, failure.Finding)
+	}
+	hasIssues := slices.ContainsFunc(a.apps, func(app appErrors) bool { return len(app.issues) > 0 })
+	if hasIssues || len(statementErrors) > 0 {
 		a.schema = t.Releases.ReadSchemaHistory(ctx, r.Target)
 	}
+	a.hasBrokenStatement = explainsAnyError(a.schema, r, statementErrors)
+
 	for i, app := range a.apps {
 		a.apps[i].issues = ops.Filter(app.issues, a.mayHaveCausedIssue)
 	}
-	a.addFailure(t.findFailureSince(r, next))
+	a.alarms = ops.Filter(a.alarms, func(found alarm.Alarm) bool {
+		return a.mayHaveCausedProblem(cmp.Or(found.Since, found.FirstSeenAt), found.Topic)
+	})
+	if a.mayHaveCausedProblem(failure.Since, failure.ID) {
+		a.addFailure(failure.Finding)
+	}
 	if !a.readings.isComplete && !a.hasFailures() && len(a.apps)+len(a.alarms) == 0 {
 		return f, false
 	}
 	return a.buildFollowUp(), true
 }
 
-// isInPeriod reports whether a time is between the start of the change and the next change.
-func (c changeEffects) isInPeriod(at time.Time) bool {
-	return !at.Before(c.request.StartedAt.Truncate(time.Second)) && !c.next.precedes(at)
+func (c changeEffects) isAfterStart(at time.Time) bool {
+	return !at.Before(c.request.StartedAt.Truncate(time.Second))
 }
 
 // mayHaveCausedIssue is also true after the next change, if the error names what this change has dropped.
 func (c changeEffects) mayHaveCausedIssue(i sentry.Issue) bool {
-	if i.FirstSeenAt.IsZero() || c.isInPeriod(i.FirstSeenAt) {
-		return true
-	}
+	isInPeriod := c.isAfterStart(i.FirstSeenAt) && !c.next.precedes(i.FirstSeenAt)
+	return i.FirstSeenAt.IsZero() || isInPeriod || c.explainsIssue(i)
+}
+
+func (c changeEffects) explainsIssue(i sentry.Issue) bool {
 	return c.schema.IsErrorExplainedByRequest(i.Title+" "+i.Culprit, c.request.ID)
+}
+
+// mayHaveCausedProblem is the same rule for a problem of the database that began after the change.
+func (c changeEffects) mayHaveCausedProblem(since time.Time, topicID string) bool {
+	return !c.next.precedes(since) || (c.hasBrokenStatement && topicID == checks.FailingStatementsTopic.ID)
+}
+
+// isProvenCause reports whether an error names what this change has dropped.
+func (c changeEffects) isProvenCause() bool {
+	hasExplainedIssue := func(app appErrors) bool { return slices.ContainsFunc(app.issues, c.explainsIssue) }
+	return c.hasBrokenStatement || slices.ContainsFunc(c.apps, hasExplainedIssue)
 }
 
 // addFailure keeps one description of failing statements: an alarm, or else the one that names a statement.
@@ -223,11 +251,18 @@ func (c changeEffects) buildFollowUp() FollowUp {
 		return FollowUp{CardSection: card}
 	}
 
+	advice := "This may have another cause. Check the application's log for errors."
+	if c.next.mayHaveUnknownPredecessors && !c.isProvenCause() {
+		thread.Severity = ops.Warning
+		problems = append(problems, "a release may be the cause")
+		advice = "This began before " + c.next.Name + ", but dbbot does not know whether an earlier release " +
+			"caused it. Check the application's log for errors."
+	}
+
 	thread.Title = cmp.Or(thread.Title, c.formatTitle(thread.Severity))
 	if thread.Severity == ops.Critical {
 		thread.Buttons = append(c.listRevertButtons(), thread.Buttons...)
 	} else {
-		advice := "This may have another cause. Check the application's log for errors."
 		thread.AddParagraph(ops.NoSeverity, answer.PlainText(advice))
 	}
 
@@ -280,9 +315,9 @@ func (c changeEffects) formatTitle(severity ops.Severity) string {
 	return name + " has a warning since request " + c.request.ID.String()
 }
 
-// listRevertButtons returns none after a later change, which may depend on this one.
+// listRevertButtons needs proof after a later change, which may depend on this one.
 func (c changeEffects) listRevertButtons() []answer.Button {
-	if c.next.Name != "" {
+	if c.next.preventsUndo || (c.next.Name != "" && !c.isProvenCause()) {
 		return nil
 	}
 

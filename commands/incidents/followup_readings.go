@@ -9,6 +9,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/load"
 	"github.com/dbbot/dbbot/ops/trend"
 )
 
@@ -128,16 +129,16 @@ func describeRiseOfRollbacks(usual postgres.CounterValues, since []trend.Point) 
 	return fmt.Sprintf("%s, usually %.0f%%", rise, usual.RollbackPercent())
 }
 
-// findFailureSince returns what the statuses have found between a change and the next one, even if it is over. They
-// also see failures with few or no rollbacks. The zero value means nothing.
-func (t Tools) findFailureSince(r approval.Request, next LaterChange) ops.Finding {
+// findFailureSince returns what the statuses have found since a change, even if it is over. They also see failures
+// with few or no rollbacks. The zero value means nothing.
+func (t Tools) findFailureSince(r approval.Request) load.Failure {
 	if t.FindLastFailure == nil {
-		return ops.Finding{}
+		return load.Failure{}
 	}
 
 	failure := t.FindLastFailure(r.Target.Database)
-	if !failure.Since.After(r.EndedAt) || next.precedes(failure.Since) {
-		return ops.Finding{}
+	if !failure.Since.After(r.EndedAt) {
+		return load.Failure{}
 	}
-	return failure.Finding
+	return failure
 }

@@ -21,7 +21,8 @@ type LaterChange struct {
 	Name string    // such as "release 9115cc1"; empty in the zero value, which means that nothing has followed
 	At   time.Time // from when it may have had an effect
 
-	mayHaveUnknownPredecessors bool
+	mayHaveUnknownPredecessors bool // releases that dbbot has no record of may lie between the request and At
+	preventsUndo               bool // this change or a later one is a migration
 }
 
 // precedes reports whether the change may have caused what began at a time. Sentry reports whole seconds.
@@ -57,10 +58,18 @@ func (ch *ChangeHistory) FindNextChange(r approval.Request) LaterChange {
 	}
 
 	next := later[0]
-	if slices.ContainsFunc(later, func(c LaterChange) bool { return c.mayHaveUnknownPredecessors }) {
-		next.At = r.EndedAt
-	}
+	next.mayHaveUnknownPredecessors = slices.ContainsFunc(later, func(c LaterChange) bool {
+		return c.mayHaveUnknownPredecessors
+	})
+	next.preventsUndo = hasLaterMigration(r, ch.Succeeded)
 	return next
+}
+
+func hasLaterMigration(r approval.Request, succeeded []approval.Request) bool {
+	return slices.ContainsFunc(succeeded, func(other approval.Request) bool {
+		isLater := other.Target == r.Target && other.EndedAt.After(r.EndedAt)
+		return isLater && command.EffectOf(other) == command.RunsMigrations
+	})
 }
 
 // listLaterChanges returns the oldest change first. It omits the request's own release.
@@ -88,7 +97,7 @@ func (ch *ChangeHistory) listLaterReleases(r approval.Request) (later []LaterCha
 	change := RequestedChange(r)
 	all := ops.Filter(ch.Releases, func(d DatabaseChange) bool { return d.Target == r.Target })
 	for _, released := range all {
-		if released.EndedAt.After(r.EndedAt) && !isOwnRelease(released, change, all) {
+		if released.EndedAt.After(r.EndedAt) && !isOwnRelease(released, r, all) {
 			later = append(later, LaterChange{Name: "release " + released.Name.Text, At: released.EndedAt})
 		}
 	}
@@ -104,18 +113,33 @@ func (ch *ChangeHistory) listLaterReleases(r approval.Request) (later []LaterCha
 	return later
 }
 
-// isOwnRelease is true for a release of the change's commit. Without an earlier one, it is also true for the first
-// release of an application if its build has waited for the change.
-func isOwnRelease(released, change DatabaseChange, all []DatabaseChange) bool {
+// maxBuildWait tells a build that has waited for a migration from an old one, if no earlier release is known.
+const maxBuildWait = 24 * time.Hour
+
+// isOwnRelease is true for a release of the request's commit. Without an earlier one, it is also true for the first
+// release of an application if its build has waited for the request. A rollback belongs to no migration.
+func isOwnRelease(released DatabaseChange, r approval.Request, all []DatabaseChange) bool {
+	change := RequestedChange(r)
+	earlier := ops.Filter(all, func(other DatabaseChange) bool {
+		return other.App == released.App && other.EndedAt.Before(released.EndedAt)
+	})
+	replacesNewer := slices.ContainsFunc(earlier, func(other DatabaseChange) bool {
+		return other.StartedAt.After(released.StartedAt)
+	})
 	if released.Name.Text == change.Name.Text {
-		return true
+		return !replacesNewer || command.EffectOf(r).ConcernsReleases()
 	}
 
-	isEarlierOwn := func(other DatabaseChange) bool {
-		mayBeOwn := other.Name.Text == change.Name.Text || other.EndedAt.After(change.StartedAt)
-		return other.App == released.App && other.EndedAt.Before(released.EndedAt) && mayBeOwn
+	wasLive := slices.ContainsFunc(earlier, func(other DatabaseChange) bool { return other.Name == released.Name })
+	isTooOld := len(earlier) == 0 && change.StartedAt.Sub(released.StartedAt) > maxBuildWait
+	if replacesNewer || wasLive || isTooOld {
+		return false
 	}
-	return released.Overlaps(change) && !slices.ContainsFunc(all, isEarlierOwn)
+
+	mayBeOwn := func(other DatabaseChange) bool {
+		return other.Name.Text == change.Name.Text || other.EndedAt.After(change.StartedAt)
+	}
+	return released.Overlaps(change) && !slices.ContainsFunc(earlier, mayBeOwn)
 }
 
 // liveDataCommands change the live database, but have no follow-up.

@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/watched"
 	"github.com/dbbot/dbbot/ops/platform/sentry"
+	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/load"
 	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/release"
@@ -62,6 +63,10 @@ func TestNextChangeIsTheFirstThatDoesNotBelongToTheRequest(t *testing.T) {
 	own := newRelease("web", "aaaaaaa", -5, 1)
 	later := newRelease("web", "bbbbbbb", 2, 4)
 	waiting := newRelease("web", "ccccccc", -2, 2)
+	live := newRelease("web", "fffffff", -20, -15)
+	lastWeek := newRelease("web", "fffffff", -9000, -8990)
+	unlisted := newRelease("web", "eeeeeee", 0, 7)
+	unlisted.StartedAt = time.Time{}
 	elsewhere := later
 	elsewhere.Target.Database = "other"
 
@@ -89,6 +94,14 @@ func TestNextChangeIsTheFirstThatDoesNotBelongToTheRequest(t *testing.T) {
 		{"a second build has waited", withReleases(later, own, waiting), "release ccccccc", 2},
 		{"it ran after its release", withReleases(newRelease("web", "aaaaaaa", -9, -5), waiting), "release ccccccc", 2},
 		{"a rollback", withReleases(own, newRelease("web", "eeeeeee", -90, 7)), "release eeeeeee", 7},
+		{"a rollback to an old build", withReleases(newRelease("web", "eeeeeee", -9000, 7)), "release eeeeeee", 7},
+		{"a rollback to an unlisted build", withReleases(unlisted), "release eeeeeee", 7},
+		{"a build was live before", withReleases(newRelease("web", "ccccccc", -2, -1), waiting), "release ccccccc", 2},
+		{"a newer build was live", withReleases(live, newRelease("web", "eeeeeee", -30, 7)), "release eeeeeee", 7},
+		{"a rollback to its commit", withReleases(newRelease("web", "fffffff", -3, -2), own), "release aaaaaaa", 1},
+		{"its commit is promoted again", withReleases(newRelease("web", "aaaaaaa", -5, -4), own), "", 0},
+		{"a build has waited for days", withReleases(lastWeek, newRelease("web", "ccccccc", -4000, 2)), "", 0},
+		{"its commit has waited for days", withReleases(newRelease("web", "aaaaaaa", -4000, 2)), "", 0},
 		{"a statement", withRequest(newSucceededRequest(2, "run", 3)), "request #2", 3},
 		{"a restore", withRequest(newSucceededRequest(2, "restore over", 3)), "request #2", 3},
 		{"a backup", withRequest(newSucceededRequest(2, "backup now", 3)), "", 0},
@@ -96,7 +109,7 @@ func TestNextChangeIsTheFirstThatDoesNotBelongToTheRequest(t *testing.T) {
 		{"a watched tool", withWatched(9), "a migration by Knex", 7},
 		{"a watched tool at the same time", withWatched(1), "", 0},
 		{"the status of its commit", withGate("aaaaaaa123"), "", 0},
-		{"the status of another commit, perhaps not the first", withGate("bbbbbbb123"), "release bbbbbbb", 0},
+		{"the status of another commit, perhaps not the first", withGate("bbbbbbb123"), "release bbbbbbb", 5},
 	} {
 		got := tt.history.FindNextChange(migration)
 		if got.Name != tt.want || (tt.want != "" && !got.At.Equal(afterNoon(tt.minute))) {
@@ -111,6 +124,8 @@ type evidence struct {
 	alarm     alarm.Alarm
 	failure   load.Failure
 	rollbacks map[int]int64
+
+	statementError string // what PostgreSQL says about the statement of the alarm or the failure
 }
 
 func followMigration(t *testing.T, e evidence, next incidents.LaterChange) incidents.FollowUp {
@@ -124,6 +139,10 @@ func followMigration(t *testing.T, e evidence, next incidents.LaterChange) incid
 	s.Tools.Apps[0].Issues = issues
 	s.Tools.Trends = &rollbackTrends{transactions: 1000, rollbacks: e.rollbacks}
 	s.Tools.FindLastFailure = func(string) load.Failure { return e.failure }
+	s.Tools.ReadStatus = func(context.Context, string) postgres.Status { return newFailingStatus(e.statementError, 2) }
+	s.Tools.CheckStatement = func(context.Context, string, int64) (postgres.StatementCheck, error) {
+		return postgres.StatementCheck{Error: e.statementError}, nil
+	}
 
 	r := NewUndoableMigration(12)
 	r.StartedAt = Noon
@@ -183,6 +202,39 @@ func TestFollowUpCountsOnlyWhatBeganBeforeTheNextChange(t *testing.T) {
 	}
 }
 
+func hasUndo(f incidents.FollowUp) bool {
+	return f.ThreadView != nil && strings.Contains(strings.Join(ListButtons(*f.ThreadView), "\n"), "undo 12")
+}
+
+func TestEvidenceBeforeAReleaseWithUnknownPredecessorsIsAWarning(t *testing.T) {
+	t.Parallel()
+	history := incidents.ChangeHistory{Gate: release.Gate{Released: "bbbbbbb123", ReleasedAt: afterNoon(9)}}
+	next := history.FindNextChange(newSucceededRequest(12, "migrate up", 0))
+	failure := load.Failure{Finding: ops.Finding{Severity: ops.Critical, Summary: "SELECT fails"}, Since: afterNoon(3)}
+
+	for name, tt := range map[string]struct {
+		evidence evidence
+		want     ops.Severity
+	}{
+		"an alarm":             {newAlarmEvidence(problem.StatementsFailing, "", "SELECT fails", 6, 8), ops.Warning},
+		"an error":             {newIssueEvidence("TypeError", "error", 2), ops.Warning},
+		"a failure":            {evidence{failure: failure}, ops.Warning},
+		"rollbacks":            {evidence{rollbacks: map[int]int64{-2: 0, 2: 400}}, ops.Warning},
+		"the dropped column":   {newIssueEvidence("column orders.note does not exist", "error", 2), ops.Critical},
+		"an error after it":    {newIssueEvidence("TypeError", "error", 9), ops.OK},
+		"no evidence of fault": {evidence{}, ops.OK},
+	} {
+		got := followMigration(t, tt.evidence, next)
+
+		if got.CardSection.Severity != tt.want || hasUndo(got) != (tt.want == ops.Critical) {
+			t.Fatalf("%s: follow-up = %+v, want %s, and an undo only if it is critical", name, got, tt.want)
+		}
+		if tt.want == ops.Warning && !strings.Contains(got.ThreadView.FormatText(), "whether an earlier release") {
+			t.Errorf("%s: reply = %s, want the uncertainty", name, got.ThreadView.FormatText())
+		}
+	}
+}
+
 func TestFollowUpIsNoRedderThanItsEvidence(t *testing.T) {
 	t.Parallel()
 	suspected := newAlarmEvidence(problem.StatementsFailing, problem.SuspectedVariant, "SELECT may be failing", 1, 2)
@@ -210,8 +262,7 @@ func TestFollowUpIsNoRedderThanItsEvidence(t *testing.T) {
 		if card.Severity != tt.want || !strings.HasPrefix(card.Summary.String(), tt.summary) {
 			t.Fatalf("card = %s, %q, want %s, %q", card.Severity, card.Summary, tt.want, tt.summary)
 		}
-		offersUndo := strings.Contains(strings.Join(ListButtons(*got.ThreadView), "\n"), "undo 12")
-		if got.ThreadView.Severity != tt.want || offersUndo != (tt.want == ops.Critical) {
+		if got.ThreadView.Severity != tt.want || hasUndo(got) != (tt.want == ops.Critical) {
 			t.Errorf("reply = %s\nwant %s, and an undo only if it is critical", got.ThreadView.FormatText(), tt.want)
 		}
 	}

@@ -30,11 +30,7 @@ func NewChangeFinder(reader requests.RequestReader, records task.Store, releases
 	}
 
 	return func(ctx context.Context, database string, before time.Time) (string, *ops.Suggestion) {
-		recent, err := reader.ListRequests(ctx, approval.Filter{
-			States:    []approval.State{approval.Succeeded},
-			Databases: []string{database},
-			Since:     before.Add(-maxDelayAfterChange),
-		})
+		recent, err := listRequestsShortlyBefore(ctx, reader, database, before)
 		if err != nil { // the failures are worth showing without it
 			return "", nil
 		}
@@ -49,6 +45,17 @@ func NewChangeFinder(reader requests.RequestReader, records task.Store, releases
 		}
 		return change.DescribeWithTime(), nil
 	}
+}
+
+// listRequestsShortlyBefore returns those that have succeeded. It includes the ones after the time.
+func listRequestsShortlyBefore(
+	ctx context.Context, reader requests.RequestReader, database string, at time.Time,
+) ([]approval.Request, error) {
+	return reader.ListRequests(ctx, approval.Filter{
+		States:    []approval.State{approval.Succeeded},
+		Databases: []string{database},
+		Since:     at.Add(-maxDelayAfterChange),
+	})
 }
 
 // describeRequestBefore also names what has followed the request until a time. It names nothing if that is unknown.

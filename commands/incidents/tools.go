@@ -33,7 +33,9 @@ type Tools struct {
 	Trends      databases.TrendReader      // nil if nothing stores samples
 	Requests    requests.RequestReader     // nil if changes are not configured
 
-	FindLastFailure func(database string) load.Failure // nil if nothing reads statuses
+	FindLastFailure func(database string) load.Failure  // nil if nothing reads statuses
+	ReadStatus      databases.ReadFunc[postgres.Status] // nil if nothing reads statuses
+	CheckStatement  StatementChecker                    // may be nil
 
 	BackupStores     backups.BackupReader
 	Backups          BackupStateReader

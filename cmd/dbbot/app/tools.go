@@ -19,6 +19,7 @@ import (
 	"github.com/dbbot/dbbot/ops/platform/statuspage"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
 	"github.com/dbbot/dbbot/ops/postgres/backends"
+	"github.com/dbbot/dbbot/ops/postgres/explain"
 	"github.com/dbbot/dbbot/ops/postgres/load"
 	"github.com/dbbot/dbbot/ops/query"
 	"github.com/dbbot/dbbot/ops/release"
@@ -44,6 +45,7 @@ func (a *App) newServices(cfg config.Config) commands.Services {
 		Log:       a.log,
 
 		ReadErrorFacts: errorfacts.Reader{Server: a.reader}.Read,
+		CheckStatement: explain.New(a.reader).CheckStatement,
 		Sessions:       backends.New(a.reader),
 		Endpoints:      endpoint.NewChecker(),
 		Queries:        queryService,
