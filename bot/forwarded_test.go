@@ -134,7 +134,8 @@ func TestReplyReadsItsAlertOnlyIfNeededAndAllowed(t *testing.T) {
 			ReceivedAt:     time.Now(),
 		})
 
-		if got := w.responder.takeMessages(); !strings.Contains(got, test.want) || w.directory.alertReads != test.reads {
+		got := w.responder.takeMessages()
+		if !strings.Contains(got, test.want) || w.directory.alertReads != test.reads {
 			t.Errorf("%+v: got %q after %d reads", test, got, w.directory.alertReads)
 		}
 	}

@@ -13,7 +13,7 @@ const (
 )
 
 var (
-	// contentKeys are those of messages, blocks and attachments that lead to text, in the order in which Slack shows it.
+	// contentKeys are those of messages, blocks and attachments that lead to text, in the order of Slack's layout.
 	contentKeys = []string{
 		"pretext", "title", "text", "value", "fields", "elements", "rows", "blocks", "message_blocks", "message",
 		"attachments",

@@ -89,7 +89,7 @@ func (c *Client) fetchMessageAt(ctx context.Context, channel, timestamp string) 
 	if err != nil {
 		return nil, err
 	}
-	defer response.Body.Close()
+	defer func() { _ = response.Body.Close() }()
 
 	switch response.StatusCode {
 	case http.StatusOK:

@@ -44,7 +44,8 @@ func TestExtractedTextHasBlocksAndAttachmentsButNoControls(t *testing.T) {
 	const styled = `{"type":"rich_text_section","elements":[{"text":"column "},{"text":"note","style":{"code":true}}]}`
 
 	for message, want := range map[string]string{
-		`{"text":"A","blocks":[{"text":{"text":"A"}},{"fields":[{"text":"B"}]},{"elements":[{"text":"C"}]}]}`: "A\nB\nC",
+		`{"text":"A","blocks":[{"text":{"text":"A"}},{"fields":[{"text":"B"}]},
+			{"elements":[{"text":"C"}]}]}`: "A\nB\nC",
 
 		`{"blocks":[{"type":"rich_text","elements":[` + styled + `]}]}`:                "column note",
 		`{"blocks":[{"type":"actions","elements":[{"text":"Resolve","value":"1"}]}]}`:  "",
@@ -97,7 +98,6 @@ func TestFetchAlertReadsOnlyOtherAppsAndExplainsErrors(t *testing.T) {
 		client.setResponse("conversations.history", tt.answer)
 
 		got, isAlert, err := client.FetchAlert(t.Context(), chat.Location{Channel: "C0ORDERS", Thread: "1.1"})
-
 		if err != nil {
 			got = ops.ErrorMessage(err, "")
 		}

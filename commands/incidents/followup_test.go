@@ -67,7 +67,15 @@ func TestFollowUpReportsErrorsAndAlarmsSinceChange(t *testing.T) {
 		{"as many as usual", FakeIssues{Issues: make([]sentry.Issue, 4), Usual: 5}, historyAroundNoon(quiet, quiet), nil, 10 * time.Minute, "OK, 4 new errors, usually 5", ""},
 		{"nobody counts", FakeIssues{Err: &ops.Error{Message: "Sentry could not be reached."}}, historyAroundNoon(quiet, quiet), nil, 10 * time.Minute, "unknown, the errors of web could not be read, the database got no worse", ""},
 		{"alarms about dbbot itself", FakeIssues{}, historyAroundNoon(quiet, quiet), own, 10 * time.Minute, "OK, no new errors, the database got no worse", ""},
-		{"deadlocks", FakeIssues{}, deadlocked, nil, 10 * time.Minute, "warning, 9 deadlocks, usually 0", "9 deadlocks"},
+		{
+			"deadlocks",
+			FakeIssues{},
+			deadlocked,
+			nil,
+			10 * time.Minute,
+			"warning, 9 deadlocks, usually 0",
+			"9 deadlocks",
+		},
 		{"an alarm of something that began before", FakeIssues{}, historyAroundNoon(quiet, quiet), []alarm.Alarm{before}, 10 * time.Minute, "OK, no new errors, the database got no worse", ""},
 		{"an alarm", FakeIssues{}, historyAroundNoon(quiet, quiet), []alarm.Alarm{blocked}, 10 * time.Minute, "critical, 3 sessions wait", "3 sessions wait. Detected"},
 	} {

@@ -38,7 +38,12 @@ func (c *Conversation) postAlert(title, message string) (timestamp string) {
 	blocks, err := json.Marshal([]any{newSection("*" + title + "*"), newSection("```" + message + "```")})
 	testkit.FailOnError(c.T, err)
 
-	form := url.Values{"token": {alertApp.BotToken}, "channel": {c.Channel}, "text": {title}, "blocks": {string(blocks)}}
+	form := url.Values{
+		"token":   {alertApp.BotToken},
+		"channel": {c.Channel},
+		"text":    {title},
+		"blocks":  {string(blocks)},
+	}
 	response, err := http.PostForm(c.World.Base+"/api/chat.postMessage", form)
 	testkit.FailOnError(c.T, err)
 
