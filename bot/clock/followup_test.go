@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -140,8 +141,8 @@ func TestFollowUpWithoutDataAsksVercelOnlyAtItsChecks(t *testing.T) {
 		testkit.FailOnError(t, n.checkAfterChangesAndUpdateCards(t.Context(), n.fakeStateDB))
 	}
 
-	if web.readCount != len(followUpTimes) {
-		t.Errorf("Vercel was asked %d times, want %d", web.readCount, len(followUpTimes))
+	if got := int(web.readCount.Load()); got != len(followUpTimes) {
+		t.Errorf("Vercel was asked %d times, want %d", got, len(followUpTimes))
 	}
 	if got := bot.ParseCardSupplement(n.supplements[id]).Section; got.Title != "" {
 		t.Errorf("card section = %+v, want none", got)
@@ -170,13 +171,13 @@ func TestMissedFollowUpCheckRunsLateUnlessTooOld(t *testing.T) {
 type rolledBackApp struct {
 	builds     []vercel.Deployment
 	promotedAt time.Time // when somebody promoted the newest deployment
-	readCount  int
+	readCount  atomic.Int64
 	err        error
 	stagingErr error
 }
 
 func (r *rolledBackApp) ReadProduction(context.Context) (vercel.Production, error) {
-	r.readCount++
+	r.readCount.Add(1)
 	if !r.promotedAt.IsZero() {
 		return vercel.Production{LiveDeployment: r.builds[0].ID, DeploysAutomatically: true, LastChange: vercel.LastChange{Kind: vercel.Promote, From: "dpl_old", To: r.builds[0].ID, At: r.promotedAt, Status: "succeeded"}}, r.err
 	}
