@@ -3,7 +3,6 @@ package parse
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -188,38 +187,6 @@ func (c CommandSet) bestMatches(matches []phraseMatch) (best []phraseMatch) {
 		}
 	}
 	return best
-}
-
-var errSeveralMeanings = errors.New("the words may mean several commands")
-
-// ambiguousWordsError offers a button for each command that the words may mean. dbbot never makes a change on a guess.
-func (c CommandSet) ambiguousWordsError(words []Word, candidates []phraseMatch) error {
-	environment := slices.IndexFunc(words, func(w Word) bool { return len(c.databasesInEnvironment(w)) > 0 })
-	if environment >= 0 {
-		c.databases = c.databasesInEnvironment(words[environment])
-	}
-	err := &ops.Error{Message: fmt.Sprintf("“%s” may mean several things.", FormatTypedWords(words))}
-	if len(candidates) == 1 {
-		err.Message = "dbbot does not request a change on a guess."
-	} else {
-		err.Cause = errSeveralMeanings
-	}
-	var lines []string
-	for _, r := range candidates {
-		call := ops.CommandCall{Path: r.Path, Args: c.findCertainArgs(r)}
-		line := r.FormatCall(call)
-		if r.ArgInsidePath { // dbbot cannot know which word is the id
-			line = r.Usage()
-		}
-		lines = append(lines, line)
-		if bound, refused := c.bindCall(call); refused == nil {
-			err.Suggestions = append(err.Suggestions, command.CallSuggestions(bound.Call)...)
-		} else if missing, ok := errors.AsType[*ops.Error](refused); ok && len(candidates) == 1 {
-			err.Suggestions = missing.Suggestions
-		}
-	}
-	err.Hint = fmt.Sprintf("Did you mean /db %s?", strings.Join(lines, ", or /db "))
-	return err
 }
 
 // choiceAliases has Supabase's word for the state of a migration, and words for the asker's own requests.

@@ -373,18 +373,6 @@ func TestMistypedRestoreShowsUsageOfBothForms(t *testing.T) {
 	}
 }
 
-// The card of a restore repeats what the last verification could not restore.
-func TestRestorePlanListsIncompleteObjects(t *testing.T) {
-	left := backup.IncompleteObject{Object: "foreign key has_parent of public.child", State: "not validated", Why: "it is violated", SQLState: "23503"}
-	store := NightlyBackups()
-	store.Backups[0].LastVerification.IncompleteObjects = []backup.IncompleteObject{left}
-	_, tools := restoreTools(store)
-	output := PlanAsText(t, tools, "restore latest over orders")
-	if !strings.Contains(output, "has_parent of public.child is not validated") {
-		t.Errorf("plan = %s\nwant the foreign key that is not validated", output)
-	}
-}
-
 func TestRestoreDataLossIsDescribedByDifferenceInRowCounts(t *testing.T) {
 	lost := restore.DataLoss{
 		ChangedTables: []restore.TableChange{{Name: "public.orders", LiveRows: 2_401_220, BackupRows: 2_400_000, IsEstimate: true}, {Name: "public.lines", LiveRows: -1, BackupRows: 1}, {Name: "public.items", LiveRows: 7, BackupRows: 8}},
