@@ -14,8 +14,8 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
-// tableSet has the tables that get their rows in a partial copy, as "schema.table". The other tables stay empty. A nil set
-// stands for a whole copy.
+// tableSet has the tables that get their rows in a partial copy, as "schema.table". The other tables stay empty.
+// A nil set stands for a whole copy.
 type tableSet map[string]bool
 
 func (t tableSet) HasTable(table backup.Table) bool { return t[table.QualifiedName()] }
@@ -27,8 +27,8 @@ func (t tableSet) addRecords(b backup.Backup) {
 	}
 }
 
-// previewPartialCopy chooses the tables that the target names, or else those that have lost something since the backup. It
-// adds the tables that refer to them if there is room, because their rows may have been deleted along with the others.
+// previewPartialCopy chooses the tables that the target names, or else those that have lost something since the backup.
+// It adds the tables that refer to them if there is room, because their rows may have been deleted with the others.
 func previewPartialCopy(ctx context.Context, s *dbserver.Server, b backup.Backup, plan *Plan) error {
 	names, partitions, referring := s.Target.Tables, tableSet{}, tableSet{}
 	err := readLiveDatabase(ctx, s, b, func(tx pgx.Tx) (err error) {
@@ -105,10 +105,11 @@ func findTablesWithLosses(ctx context.Context, tx pgx.Tx, b backup.Backup) (name
 // dependentTablesSQL selects two sets: the tables named in $1 with their partitions, and the tables that refer to any
 // of them, also indirectly. The first one also has the names that the live database has, as they were given.
 const dependentTablesSQL = `WITH RECURSIVE tables AS (
-		SELECT c.oid, relname::text, nspname || '.' || relname AS name FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
-		WHERE relkind IN ('r', 'p')),
+		SELECT c.oid, relname::text, nspname || '.' || relname AS name
+		FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE relkind IN ('r', 'p')),
 	link (parent, child, is_reference) AS (
-		SELECT inhparent, inhrelid, false FROM pg_inherits UNION ALL SELECT confrelid, conrelid, true FROM pg_constraint WHERE contype = 'f'),
+		SELECT inhparent, inhrelid, false FROM pg_inherits
+		UNION ALL SELECT confrelid, conrelid, true FROM pg_constraint WHERE contype = 'f'),
 	related (oid, is_referring) AS (
 		SELECT oid, false FROM tables WHERE ARRAY[name, relname] && $1::text[] COLLATE "C"
 		UNION SELECT child, is_referring OR is_reference FROM related JOIN link ON parent = oid)
