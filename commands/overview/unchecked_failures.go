@@ -20,6 +20,7 @@ const (
 	hasJustStarted
 	lacksExtension
 	isUnwatched
+	sleepsWithoutExtension
 )
 
 // maxStartAge is when a new instance, or the one that runs the checks, has compared the statements.
@@ -32,24 +33,33 @@ func (t Tools) findFailureGap(s DatabaseStatus) failureGap {
 	hasStoredSuccesses := t.readRecords().FindSuccesses(s.Target.Database).IsCurrent(s.Status.At)
 	isWatched := hasStoredSuccesses || (s.isWatched && incidents.QueriesDatabase(database))
 	lacksHistory := s.Status.Failures.LacksHistory
-	fault := s.Status.Statements.Fault
+	hasNoCounts := lacksCounts(s.Status.Statements)
 
 	switch {
 	case s.Status.Down != nil:
 		return noGap
 	case lacksHistory && s.Asker.AtTerminal && !s.isWatched:
 		return lacksServe
+	case database.SuspendsWhenIdle && hasNoCounts:
+		return sleepsWithoutExtension
 	case database.SuspendsWhenIdle && !isWatched:
 		return isUnwatched
 	case lacksHistory && t.Self != nil && time.Since(t.Self.ReadProcessState().StartedAt) < maxStartAge:
 		return hasJustStarted
 	case lacksHistory && !isWatched:
 		return isUnwatched
-	case fault != nil && errors.Is(fault, postgres.ErrNoStatStatements),
-		fault == nil && !s.Status.Statements.Value.IsTracked:
+	case hasNoCounts:
 		return lacksExtension
 	}
 	return noGap
+}
+
+// lacksCounts reports whether pg_stat_statements is missing, or turned off.
+func lacksCounts(statements postgres.Reading[postgres.Statements]) bool {
+	if statements.Fault != nil {
+		return errors.Is(statements.Fault, postgres.ErrNoStatStatements)
+	}
+	return !statements.Value.IsTracked
 }
 
 // describe returns nil if the gap has no note.
@@ -59,7 +69,7 @@ func (fg failureGap) describe() answer.Text {
 		return answer.PlainText("Failing statements were not checked. That needs a running dbbot serve.")
 	case hasJustStarted:
 		return answer.PlainText("Failing statements were not checked yet, because dbbot has just started.")
-	case lacksExtension:
+	case lacksExtension, sleepsWithoutExtension:
 		return answer.PlainText("Failing statements were not checked. That needs the counts of pg_stat_statements.")
 	case isUnwatched:
 		return answer.PlainText("Failing statements were not checked, because dbbot has no recent reading to compare.")
@@ -69,7 +79,8 @@ func (fg failureGap) describe() answer.Text {
 
 // findCaveat returns what keeps a status without problems from being green.
 func (d DatabaseStatus) findCaveat() command.Caveat {
-	if fall := d.DescribeFallenSuccesses(); fall.Title != "" || d.failureGap != isUnwatched {
+	knowsNothing := d.failureGap == isUnwatched || d.failureGap == sleepsWithoutExtension
+	if fall := d.DescribeFallenSuccesses(); fall.Title != "" || !knowsNothing {
 		return fall
 	}
 	return command.Caveat{

@@ -35,6 +35,7 @@ func TestStatusIsHealthyOnlyIfFailuresWereChecked(t *testing.T) {
 		{name: "nobody watches", lacksHistory: true, wantNote: "no recent reading", wantMark: ops.Unknown},
 		{name: "a sleeping database, asked twice", sleeps: true, wantNote: "no recent reading", wantMark: ops.Unknown},
 		{name: "it is watched while in use", sleeps: true, isWatched: true, wantMark: ops.OK},
+		{name: "sleeps, no counts", sleeps: true, isUntracked: true, wantNote: "the counts of", wantMark: ops.Unknown},
 		{name: "tracking is off", isUntracked: true, wantNote: "pg_stat_statements", wantMark: ops.OK},
 		{
 			name:     "no extension",

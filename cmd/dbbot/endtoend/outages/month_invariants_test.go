@@ -249,7 +249,10 @@ func (m *month) checkAnswers() (violations []string) {
 		isWarning := strings.HasPrefix(text, "🟠") || strings.HasPrefix(text, "🔴")
 		isExpectedError := m.after.isDown && text != "" && !isGreen
 
-		isRight := isGreen
+		// Nothing shows whether statements succeed on a database that sleeps, and lacks pg_stat_statements.
+		isUncheckedSleeper := m.isSleeping() && strings.HasPrefix(text, "⚪ dbbot does not know whether")
+
+		isRight := isGreen || isUncheckedSleeper
 		if hasProblem {
 			isRight = isWarning || isExpectedError
 		}
