@@ -32,7 +32,8 @@ type DatabaseStatus struct {
 	localMigrations          string // see Tools.DescribeLocalMigrations
 	localMigrationsCannotRun bool
 
-	failureGap failureGap
+	failureGap     failureGap
+	lacksMigration bool // the merged models need one that nobody has written
 
 	isWatched     bool // a running instance checks it, and stores its problems
 	hasLog        bool // dbbot has a source for /db logs
@@ -99,6 +100,7 @@ func (t Tools) ReadDatabaseStatus(ctx context.Context, asker command.Asker, targ
 	s.Status.Failures.Successes = s.Status.Failures.Successes.Continue(t.readRecords().FindSuccesses(target.Database))
 	s.failureGap = t.findFailureGap(s)
 	keepSeverityOfAlarm(s.Findings, t.readRecords().RecheckAlarms(now))
+	s.lacksMigration = database.HasMergedModels() && t.readRecords().HasModelGap(target.Database)
 	s.hasLog = t.Incidents.HasLog(s.Status.ReportHeader)
 	s.problems = t.Problems.List(ctx, t.readRecords(), now)
 

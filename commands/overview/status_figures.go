@@ -64,7 +64,7 @@ func (d DatabaseStatus) addFigures(r *command.Report) {
 	}
 
 	var migrationState string
-	if d.Migrations.Finding().Severity < ops.Warning && !d.hasMigrationProblem() { // otherwise a problem says it
+	if d.Migrations.Finding().Severity < ops.Warning && !d.lacksMigration { // otherwise a problem says it
 		migrationState = d.Migrations.ShortStatus()
 		figures = append(figures, answer.Figure("Migrations", answer.PlainText(d.describeMigrations())))
 	}

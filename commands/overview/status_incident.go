@@ -65,8 +65,3 @@ func (d DatabaseStatus) summarizeFigures() string {
 	}
 	return answer.JoinNonEmpty(" · ", d.ConnectionsFigure(), longestQuery)
 }
-
-// hasMigrationProblem reports whether a problem contradicts "up to date", although no file is pending.
-func (d DatabaseStatus) hasMigrationProblem() bool {
-	return slices.ContainsFunc(d.problems, func(p problem.Problem) bool { return p.Kind == problem.MigrationMissing })
-}

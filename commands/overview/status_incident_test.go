@@ -138,6 +138,18 @@ func TestMissingMigrationIsAProblemOfTheStatus(t *testing.T) {
 	}
 }
 
+func TestMigrationsAreNotUpToDateWhileOneIsMissing(t *testing.T) {
+	for missing, want := range map[string]bool{"": true, "table Store": false} {
+		tools := newModelTools(t, release.ModelGap{Missing: strings.Fields(missing)}, func(*postgres.Status) {})
+		tools.Configure("shop00", func(d *command.Database) { d.ReleaseGates = []string{"web"} })
+
+		got := Ask(t, tools, Ana, "status").FirstAnswer().FormatText()
+		if strings.Contains(got, "Migrations up to date") != want {
+			t.Errorf("got %s\nwant migrations that are up to date: %t", got, want)
+		}
+	}
+}
+
 func TestMissingMigrationOfWaitingCodeDoesNotExplainStoppedTraffic(t *testing.T) {
 	tools := newModelTools(t, release.ModelGap{Missing: []string{"table Store"}, IsOutdated: true}, stopTraffic)
 	tools.Configure("shop00", func(d *command.Database) { d.ReleaseGates = []string{"web"} })

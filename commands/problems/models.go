@@ -18,6 +18,9 @@ func (t Tools) readModelGaps(ctx context.Context, databases []string) (map[strin
 	return release.ModelGaps.ReadAll(ctx, t.TaskRecords)
 }
 
+// HasModelGap reports whether the merged models of a database need something that no migration creates.
+func (r Records) HasModelGap(database string) bool { return len(r.modelGaps[database].Missing) > 0 }
+
 // findMissingMigration returns at most one problem. It is only a warning while a gate keeps the code from going live.
 func (t Tools) findMissingMigration(records Records, now Reading) []problem.Problem {
 	name := now.Target.Database
