@@ -109,6 +109,7 @@ func (d *database) firstStatusStatements(conn *pgconn.PgConn) (all []string) {
 		"$2::", "'{}'::",
 		"$3::", "''::",
 		"$4::", "'{}'::",
+		"$5::", "'{}'::",
 	)
 	server := d.conns.Reader.Server
 	server.Version = conn.ParameterStatus("server_version")
