@@ -6,7 +6,6 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
-	"strings"
 
 	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/bot/chat"
@@ -77,12 +76,10 @@ func (c *Client) FetchAlert(ctx context.Context, thread chat.Location) (text str
 // whole message for one element that it does not know.
 func (c *Client) fetchMessageAt(ctx context.Context, channel, timestamp string) ([]map[string]any, error) {
 	form := url.Values{"channel": {channel}, "latest": {timestamp}, "inclusive": {"true"}, "limit": {"1"}}
-	address := c.config.APIURL + "conversations.history"
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, address, strings.NewReader(form.Encode()))
+	request, err := c.newFormRequest(ctx, "conversations.history", form)
 	if err != nil {
 		return nil, err
 	}
-	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	request.Header.Set("Authorization", "Bearer "+c.config.BotToken.Reveal())
 
 	response, err := c.http.Do(request)

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/url"
-	"strings"
 
 	slackgo "github.com/slack-go/slack"
 
@@ -44,12 +43,10 @@ func (c *Client) validatePayload(ctx context.Context, argument string, payload a
 		return nil, explainError(method, err)
 	}
 
-	form := url.Values{argument: {string(encoded)}}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, c.config.APIURL+method, strings.NewReader(form.Encode()))
+	request, err := c.newFormRequest(ctx, method, url.Values{argument: {string(encoded)}})
 	if err != nil {
 		return nil, explainError(method, err)
 	}
-	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	response, err := c.http.Do(request)
 	if err != nil {
 		return nil, explainError(method, err)

@@ -98,8 +98,7 @@ const (
 
 	maxCountedStatements = 1000 // as in statements.sql
 	minRegularPeriods    = 2    // with calls
-	minMissingCalls      = problem.MinMissingCalls
-	maxStoppedShare      = 0.2 // of the usual calls, in the whole time since a statement stopped
+	maxStoppedShare      = 0.2  // of the usual calls, in the whole time since a statement stopped
 
 	// A statement explains rollbacks if it stopped when they began, and if they are not far fewer than its calls.
 	maxEarlierStop         = 2 * time.Minute
@@ -276,7 +275,7 @@ func (ch *callHistory) hasStopped(now time.Time) bool {
 	}
 
 	missingCalls := ch.usualRate.predict(now.Sub(ch.usualUntil)) - float64(ch.successCount)
-	return now.Sub(ch.stoppedSince) >= minFailingPeriod && missingCalls >= minMissingCalls
+	return now.Sub(ch.stoppedSince) >= minFailingPeriod && missingCalls >= problem.MinMissingCalls
 }
 
 func (ch *callHistory) explainsRollbacks(failing FailingTransactions, now time.Time) bool {

@@ -113,8 +113,7 @@ func (rh *refusalHistory) record(refusals []Refusal, previousReadAt, now time.Ti
 		text.lastSeenAt = now
 	}
 
-	rh.reads = append(rh.reads, timedValue[[]Refusal]{refusals, now})
-	rh.reads = rh.reads[max(len(rh.reads)-comparedReads, 0):]
+	rh.reads = keepLast(append(rh.reads, timedValue[[]Refusal]{refusals, now}), comparedReads)
 }
 
 // forgetTexts soon forgets the texts of an outage, because a second try of the same release must be found again.

@@ -109,7 +109,7 @@ func findStop(client problem.Client, usualRate float64, before, since []successP
 		UsualUntil: since[0].start,
 	}
 	isLong := since[len(since)-1].end.Sub(stop.UsualUntil) > stop.UsualPause
-	return stop, isLong && missingCount >= minMissingCalls
+	return stop, isLong && missingCount >= problem.MinMissingCalls
 }
 
 // findLongestPause returns the longest time below the limit between two periods with more successes.

@@ -78,7 +78,7 @@ func (sh *successHistory) endPeriod(now time.Time, findStopped stoppedTrafficFin
 	switch {
 	case sh.fall == nil:
 		sh.usualRates = keepLast(append(sh.usualRates, rate), maxUsualPeriods)
-	case sh.fall.missingCount >= minMissingCalls:
+	case sh.fall.missingCount >= problem.MinMissingCalls:
 		sh.latest.UsualUntil = sh.fall.usualUntil
 	}
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/dbbot/dbbot/commands/weekly"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup/service"
-	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/platform/token"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/problem"
@@ -54,7 +53,7 @@ func (a *App) newScheduler(cfg config.Config, tools commands.Tools) *clock.Sched
 		}
 		if d.Migrations != nil && d.Migrations.Git != nil {
 			o.MergedMigrations.Databases = append(o.MergedMigrations.Databases, d.Target())
-			if d.Migrations.Tool == migrate.Prisma {
+			if tools.Databases[d.Name].HasMergedModels() {
 				o.ModelDatabases = append(o.ModelDatabases, d.Target())
 			}
 			if !d.WritesCommitStatuses() && d.Migrations.Git.Quiet {
