@@ -91,7 +91,7 @@ func testApprovedChangeSucceeds(t *testing.T, browser context.Context, address s
 		t.Error("at 380 pixels the page has to be scrolled sideways")
 	}
 
-	phone.saveMessagePicture("Request #1 · pending", "../testdata/card.png")
+	phone.saveMessagePicture("Request #1 · pending", "../docs/pictures/card.png")
 	phone.pressInMessage("Request #1 · pending", "Approve")
 	ended := `!document.querySelector(` + quoteJS(card+`[data-action-id^="approve"], `+card+`[data-action-id^="withdraw"], `+card+`[data-action-id^="cancel"]`) + `)`
 	for _, v := range []*browserPage{page, phone} {

@@ -61,7 +61,7 @@ func (b *browserPage) followMistakeStep() {
 	b.openNextStep("Mistake")
 	b.pressAction("Merged rename-stock")
 	b.expectEvidenceOfMistake(b.waitForMessage(mistake))
-	b.saveReadmePicture(mistake, "../testdata/migration.png")
+	b.saveReadmePicture(mistake, "../docs/pictures/migration.png")
 }
 
 func (b *browserPage) followMigrationStep() {
@@ -113,7 +113,7 @@ func (b *browserPage) followRollbackStep() {
 	b.expectText(b.waitForMessage(status), "orders.basket")
 	b.expectButtonInSight(status, "Roll back to")
 	b.resizeScreen(420, 1400) // a picture needs the whole message
-	b.saveMessagePicture(status, "../testdata/status.png")
+	b.saveMessagePicture(status, "../docs/pictures/status.png")
 	b.resizeScreen(380, 800)
 	b.pressButtonOfStep(status, "Roll back")
 	b.approveAsLee("Request #6")

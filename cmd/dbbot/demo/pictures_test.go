@@ -27,12 +27,12 @@ func TestDemoShowsRestoreAlarmAndHeldReleaseInBrowser(t *testing.T) {
 	ana.pressInMessage("Your data may still exist", "Restore to a copy")
 	lee.pressInMessage("Request #1 · pending", "Approve")
 	lee.expectText(lee.waitForMessage(restored), "rows of orders are missing", "Restore orders", "Show differences")
-	lee.saveMessagePicture(restored, "../testdata/restore.png")
+	lee.saveMessagePicture(restored, "../docs/pictures/restore.png")
 
 	runPrintedCommand(t, log, "release a bug")
 	const alarm = "The application on orders fails"
 	lee.expectText(lee.waitForMessage(alarm), "Roll back to", "Acknowledge")
-	lee.saveMessagePicture(alarm, "../testdata/alarm.png")
+	lee.saveMessagePicture(alarm, "../docs/pictures/alarm.png")
 
 	ana.click(`[data-guide="step-3"]`)
 	ana.pressAction("Merged gift-notes")
@@ -44,7 +44,7 @@ func TestDemoShowsRestoreAlarmAndHeldReleaseInBrowser(t *testing.T) {
 
 	const held = "release waits for orders"
 	lee.expectText(lee.waitForMessage(held), "Gift notes", "rejected", "Request it")
-	lee.saveMessagePicture(held, "../testdata/held-release.png")
+	lee.saveMessagePicture(held, "../docs/pictures/held-release.png")
 
 	interruptDemo(t, demo, log)
 }
