@@ -1,5 +1,5 @@
 # The features of Slack that the workspace has, with the tests that prove them: tests of this package by name, or tests with the official
-# clients (.ci/judge) by title.
+# clients (.ci/npm/judge) by title.
 features:
   - name: Socket Mode
     does:

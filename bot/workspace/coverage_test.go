@@ -151,7 +151,7 @@ func listTestNames(t *testing.T) map[string]bool {
 			}
 		}
 	}
-	validate, err := os.ReadFile(filepath.Join("..", "..", ".ci", "judge", "judge.test.mjs"))
+	validate, err := os.ReadFile(filepath.Join("..", "..", ".ci", "npm", "judge", "judge.test.mjs"))
 	if err != nil {
 		t.Fatal(err)
 	}

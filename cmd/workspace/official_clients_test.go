@@ -25,9 +25,9 @@ func TestOfficialSlackClientsWorkWithWorkspace(t *testing.T) {
 	if err != nil {
 		t.Skip("node is not installed: apt-get install nodejs")
 	}
-	judge := filepath.Join("..", "..", ".ci", "judge")
+	judge := filepath.Join("..", "..", ".ci", "npm", "judge")
 	if _, err := os.Stat(filepath.Join(judge, "node_modules", "@slack", "bolt")); err != nil {
-		t.Skip("the official clients are not installed: (cd .ci/judge && npm ci)")
+		t.Skip("the official clients are not installed: (cd .ci/npm/judge && npm ci)")
 	}
 	testkit.TrackFolders(t, ".", "../../bot/workspace", judge)
 

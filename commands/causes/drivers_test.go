@@ -14,7 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
-// driverFailures has the failures of .ci/drivers/errors.mjs, and what the first answer must say about each.
+// driverFailures has the failures of .ci/npm/drivers/errors.mjs, and what the first answer must say about each.
 var driverFailures = map[string]string{
 	"prisma duplicate":           "people already has a row with this email",
 	"prisma sequence":            "The sequence of Order is behind its rows",
@@ -62,7 +62,7 @@ var driverFailures = map[string]string{
 func TestErrorsOfRealDriversGetTheirCause(t *testing.T) {
 	program := os.Getenv("DRIVER_ERRORS")
 	if program == "" {
-		t.Skip("DRIVER_ERRORS does not say where .ci/drivers/errors.mjs is (.ci/run installs what it needs)")
+		t.Skip("DRIVER_ERRORS does not say where .ci/npm/drivers/errors.mjs is (.ci/run installs what it needs)")
 	}
 	testkit.TrackFolders(t, filepath.Dir(program))
 

@@ -18,7 +18,7 @@ import (
 
 func TestMain(m *testing.M) { pgtest.Main(m) }
 
-// schemaSQL has the tables of .ci/drivers, and those that other errors name.
+// schemaSQL has the tables of .ci/npm/drivers, and those that other errors name.
 var schemaSQL = []string{
 	`CREATE TABLE people (id serial PRIMARY KEY, email varchar(30) NOT NULL, name text NOT NULL)`,
 	`CREATE UNIQUE INDEX people_email_key ON people (email)`,

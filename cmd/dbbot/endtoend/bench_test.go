@@ -127,10 +127,10 @@ func startDbbot(b *testing.B, w benchWorkspace, program string) *exec.Cmd {
 }
 
 func startBolt(b *testing.B, w benchWorkspace) *exec.Cmd {
-	script := filepath.Join(programtest.Root, ".ci/judge/bolt-bench.mjs")
+	script := filepath.Join(programtest.Root, ".ci/npm/judge/bolt-bench.mjs")
 	node, err := exec.LookPath("node")
 	if _, missing := os.Stat(filepath.Join(filepath.Dir(script), "node_modules")); err != nil || missing != nil {
-		b.Skip("node or its packages are missing: npm ci in .ci/judge")
+		b.Skip("node or its packages are missing: npm ci in .ci/npm/judge")
 	}
 	return startBench(b, w, 1, node, script)
 }

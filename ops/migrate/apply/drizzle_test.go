@@ -16,7 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// drizzleVersions are the two formats, each with the program of drizzle-kit below .ci/drizzle.
+// drizzleVersions are the two formats, each with the program of drizzle-kit below .ci/npm/drizzle.
 var drizzleVersions = map[string]string{"stable": "bin.cjs", "one": "bin.js"}
 
 // drizzleFolder returns a folder in the format of a version. The keys of contents are the names of the migrations, in their order.
@@ -45,7 +45,7 @@ func drizzlePackages(tb testing.TB) string {
 	tb.Helper()
 	packages := os.Getenv("DRIZZLE")
 	if packages == "" {
-		tb.Skip("DRIZZLE does not say where .ci/drizzle is (.ci/run installs what it needs)")
+		tb.Skip("DRIZZLE does not say where .ci/npm/drizzle is (.ci/run installs what it needs)")
 	}
 	testkit.TrackFolders(tb, packages)
 

@@ -18,7 +18,7 @@ import (
 type prisma8CLI struct {
 	prisma8test.Project
 	lastMigration string
-	version       string // the directory in .ci/prisma8
+	version       string // the directory in .ci/npm/prisma8
 }
 
 func newPrisma8CLI(t *testing.T, version string) *prisma8CLI {
@@ -26,7 +26,7 @@ func newPrisma8CLI(t *testing.T, version string) *prisma8CLI {
 	testkit.SkipIfShort(t)
 	packages := os.Getenv("PRISMA8")
 	if packages == "" {
-		t.Skip("PRISMA8 does not say where .ci/prisma8 is (.ci/run installs what it needs)")
+		t.Skip("PRISMA8 does not say where .ci/npm/prisma8 is (.ci/run installs what it needs)")
 	}
 	testkit.TrackFolders(t, packages)
 

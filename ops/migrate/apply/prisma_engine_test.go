@@ -17,7 +17,7 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// prismaEngine is Prisma's own migration engine in a Node process. .ci/prisma/engine.mjs documents its input.
+// prismaEngine is Prisma's own migration engine in a Node process. .ci/npm/prisma/engine.mjs documents its input.
 type prismaEngine struct {
 	in  io.Writer
 	out *bufio.Scanner
@@ -40,7 +40,7 @@ func startEngine(tb testing.TB) *prismaEngine {
 	tb.Helper()
 	program := os.Getenv("PRISMA_ENGINE")
 	if program == "" {
-		tb.Skip("PRISMA_ENGINE does not say where .ci/prisma/engine.mjs is (.ci/run installs what it needs)")
+		tb.Skip("PRISMA_ENGINE does not say where .ci/npm/prisma/engine.mjs is (.ci/run installs what it needs)")
 	}
 	testkit.TrackFolders(tb, filepath.Dir(program))
 
