@@ -21,7 +21,7 @@ RUN apt-get update && apt-get install -y --no-install-recommends \
  && rm -rf /var/lib/apt/lists/* && git config --system safe.directory '*' \
  && useradd --uid 10001 --home-dir /var/lib/dbbot dbbot && install -d -o dbbot -g dbbot /var/lib/dbbot && ln -s /var/lib/dbbot /etc/dbbot && mkdir /app
 COPY --from=build /dbbot /usr/bin/dbbot
-COPY .package/started /usr/lib/dbbot/started
+COPY .package/entrypoint /usr/lib/dbbot/started
 WORKDIR /app
 # Mount a volume at /var/lib/dbbot. This file declares none, because Railway refuses to build it then. dbbot warns if it is missing.
 EXPOSE 9180

@@ -19,7 +19,7 @@ contents:
   - {src: manifest.yml, dst: /usr/share/doc/dbbot/manifest.yml}
   - {src: cmd/dbbot/config/example.yml, dst: /usr/share/doc/dbbot/example.yml}
   - {src: "dist/ARCH/sbom.json", dst: /usr/share/doc/dbbot/sbom.json}
-scripts: {postinstall: .package/installed, preremove: .package/removing}
+scripts: {postinstall: .package/postinst, preremove: .package/prerm}
 overrides:
   deb:
     depends: [libc6 (>= GLIBC), ca-certificates, passwd]
