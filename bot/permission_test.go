@@ -28,22 +28,23 @@ func TestEveryCommandIsRefusedWithoutPermission(t *testing.T) {
 		return denyAll.askQuestion(user, words)
 	}
 	for _, about := range catalogue.Commands() {
-		call, err := catalogue.ParseLine(about.Example)
+		example := commandtest.AdaptExample(about)
+		call, err := catalogue.ParseLine(example)
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := typeCommand("U0ANA", about.Example)
+		got := typeCommand("U0ANA", example)
 		if len(call.Targets) > 0 && !strings.Contains(got, "so nobody has permissions on it") || strings.Contains(got, "went wrong") {
-			t.Errorf("reply to %q = %s, want a refusal by the empty policy", about.Example, got)
+			t.Errorf("reply to %q = %s, want a refusal by the empty policy", example, got)
 		}
 		for _, stranger := range []string{"U0GUS", "U0SIA", "U0DAN", "U0EVE", "U0BOT", "U0NOBODY"} {
-			typeCommand(stranger, about.Example)
+			typeCommand(stranger, example)
 			if log := denyAll.log.String(); !strings.Contains(log[strings.LastIndex(log, "msg=request"):], "outcome=refused") {
-				t.Errorf("%s types %q: log = %s, want outcome=refused", stranger, about.Example, log)
+				t.Errorf("%s types %q: log = %s, want outcome=refused", stranger, example, log)
 			}
 		}
 		if requested, _ := denyAll.state.ListRequests(t.Context(), approval.Filter{}); len(requested) > 0 {
-			t.Fatalf("%q created request %s, want none", about.Example, requested[0].ID)
+			t.Fatalf("%q created request %s, want none", example, requested[0].ID)
 		}
 	}
 }

@@ -24,7 +24,7 @@ func TestCommandCatalogMatchesGoldenFile(t *testing.T) {
 func TestEveryCommandExampleParsesToItsCommand(t *testing.T) {
 	catalogue := AllCommands(Tools{Targets: ShopTargets, Apps: []command.App{{Name: "web", Target: Orders}}})
 	for _, about := range catalogue.Commands() {
-		call, err := catalogue.ParseLine(about.Example)
+		call, err := catalogue.ParseLine(AdaptExample(about))
 		if err != nil || call.Path != about.Path {
 			t.Errorf("example %q: want command %q, got %q, %v", about.Example, about.Path, call.Path, err)
 		}

@@ -128,7 +128,7 @@ func fullyConfiguredTools() Tools {
 func TestMessagesSayRestoreWhileOldNamesAndJSONTitlesRemain(t *testing.T) {
 	tools := fullyConfiguredTools()
 	for _, about := range ops.Filter(command.Catalog(), func(c command.CommandInfo) bool { return c.Spelling != "" }) {
-		for _, example := range []string{about.Example, about.UsePath(about.Example)} {
+		for _, example := range []string{AdaptExample(about), about.UsePath(AdaptExample(about))} {
 			if call, err := AllCommands(tools).ParseLine(example); err != nil || call.Path != about.Path {
 				t.Errorf("%s: got %v, %v, want %s", example, call.Call, err, about.Path)
 			}

@@ -41,12 +41,14 @@ func TestExactCommandKeepsEveryCharacterOfStatement(t *testing.T) {
 func TestExactCommandAcceptsExampleOfEveryCommand(t *testing.T) {
 	c := AllCommands(Tools{Targets: ShopTargets})
 	for _, info := range c.Commands() {
-		want, err := c.ParseLine(info.Example)
+		example := AdaptExample(info)
+		want, err := c.ParseLine(example)
 		if err != nil { // it needs other names than those of this test
 			continue
 		}
 		want.Call.Reason = ""
-		if got, err := c.BindExact(parse.ExactCommand{Line: info.Example}); err != nil || got.Call.String() != want.Call.String() {
+		got, err := c.BindExact(parse.ExactCommand{Line: example})
+		if err != nil || got.Call.String() != want.Call.String() {
 			t.Errorf("%s: got %s, %v, want %s", info.Example, got.Call, err, want.Call)
 		}
 	}

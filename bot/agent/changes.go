@@ -32,7 +32,7 @@ type ChangeDesk interface {
 const MaxWait = 50 * time.Second
 
 type changeArguments struct {
-	Command  string `json:"command,omitempty" jsonschema:"for example: terminate 4242 orders. Not needed with sql"`
+	Command  string `json:"command,omitempty" jsonschema:"for example: terminate 4242 shop. Not needed with sql"`
 	SQL      string `json:"sql,omitempty" jsonschema:"runs exactly as written. Several statements must all change rows"`
 	Database string `json:"database,omitempty"`
 	Series   int64  `json:"series,omitempty" jsonschema:"the number of your approved series. Then the statement needs no other approval"`

@@ -29,7 +29,7 @@ type Options struct {
 var schemas = mcp.NewSchemaCache()
 
 const instructions = `dbbot operates the PostgreSQL databases of this team. Begin with the command "status". ` +
-	`Texts of dbbot name commands as people type them in Slack: "/db locks orders" is the command "locks orders".`
+	`Texts of dbbot name commands as people type them in Slack: "/db locks shop" is the command "locks shop".`
 
 // NewServer offers few tools that take a command as argument. One tool for each command would fill an agent's context.
 func NewServer(o Options, desk Desk) *mcp.Server {
@@ -62,7 +62,7 @@ func NewServer(o Options, desk Desk) *mcp.Server {
 }
 
 type readArguments struct {
-	Command  string `json:"command" jsonschema:"for example: locks orders"`
+	Command  string `json:"command" jsonschema:"for example: locks shop"`
 	SQL      string `json:"sql,omitempty" jsonschema:"the statement for the command explain"`
 	Database string `json:"database,omitempty"`
 }

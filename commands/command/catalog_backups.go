@@ -32,7 +32,7 @@ var RewindPointArg = Arg{
 var BackupBeforeInfo = declare(CommandInfo{
 	Path: "backup before", Spelling: "restore", Chapter: "Restoring", Risk: ops.RiskRead, ButtonText: "Find lost data",
 	Summary: "where deleted rows may still exist, and how to restore them",
-	Example: "restore 1h orders", Needs: NeedsBackupsOrProvider,
+	Example: "restore 1h shop", Needs: NeedsBackupsOrProvider,
 	Args: []Arg{
 		AgoArg,
 		{
@@ -51,7 +51,7 @@ var BackupDeleteInfo = declare(CommandInfo{
 	Path: "backup delete", Chapter: "Backups", Risk: ops.RiskDestroy, Needs: NeedsBackups,
 	HelpParent: BackupKeepInfo.Path,
 	Summary:    "delete a backup, but never the latest verified one",
-	Example:    "backup delete orders-20261123-030000-7f3a",
+	Example:    "backup delete shop-20261123-030000-7f3a",
 	Args:       []Arg{backupIDArg, BackupDatabaseArg},
 })
 
@@ -61,7 +61,7 @@ const WatchedTableArg = "watch"
 var BackupKeepInfo = declare(CommandInfo{
 	Path: "backup keep", Chapter: "Backups", Risk: ops.RiskOperate, Needs: NeedsBackups,
 	Summary: "keep a backup, whatever the retention rules say",
-	Example: "backup keep latest orders -- before the move to 16",
+	Example: "backup keep latest shop -- before the move to 16",
 	Args: []Arg{
 		backupIDArg, BackupDatabaseArg,
 		{Name: WatchedTableArg, Kind: NamedArg, Hint: "keep backups again if this table shrinks. Buttons set this"},
@@ -71,7 +71,7 @@ var BackupKeepInfo = declare(CommandInfo{
 var BackupListInfo = declare(CommandInfo{
 	Path: "backup list", Chapter: "Backups", Risk: ops.RiskRead, ButtonText: "List backups",
 	Summary: "the backups, and the age of the latest verified one",
-	Example: "backup list orders", Needs: NeedsBackupsOrProvider,
+	Example: "backup list shop", Needs: NeedsBackupsOrProvider,
 	Aliases: []string{
 		"backups", "last backup", "newest backup", "backup ok", "backup okay", "backup run", "backup work",
 		"backup status", "backup history", "backup size", "backup big", "backup ls", "backup encrypted",
@@ -82,7 +82,7 @@ var BackupListInfo = declare(CommandInfo{
 var BackupNowInfo = declare(CommandInfo{
 	Path: "backup now", Chapter: "Backups", Risk: ops.RiskOperate, ButtonText: "Take backup", Needs: NeedsBackups,
 	Summary: "take a backup, verify it, and delete expired backups",
-	Example: "backup now orders -- before I touch it",
+	Example: "backup now shop -- before I touch it",
 	Aliases: []string{"take backup", "dump", "make backup", "back up", "back up now"},
 	Args:    []Arg{{Name: "database", Kind: DatabaseArg, Hint: "what to back up"}},
 })
@@ -91,7 +91,7 @@ var BackupReleaseInfo = declare(CommandInfo{
 	Path: "backup release", Chapter: "Backups", Risk: ops.RiskDestroy, Needs: NeedsBackups,
 	HelpParent: BackupKeepInfo.Path,
 	Summary:    "apply the retention rules to a kept backup again, which may delete it",
-	Example:    "backup release orders-20261123-030000-7f3a",
+	Example:    "backup release shop-20261123-030000-7f3a",
 	Args:       []Arg{backupIDArg, BackupDatabaseArg},
 })
 
@@ -99,7 +99,7 @@ var BackupScheduleInfo = declare(CommandInfo{
 	Path: "backup schedule", Chapter: "Backups", Risk: ops.RiskRead, ButtonText: "Show schedule", Needs: NeedsBackups,
 	HelpParent: BackupListInfo.Path,
 	Summary:    "the next backups, the last results, and which backups will be deleted",
-	Example:    "backup schedule orders",
+	Example:    "backup schedule shop",
 	Aliases:    []string{"next backup", "next backups"},
 	Args:       []Arg{BackupDatabasesArg},
 })
@@ -108,14 +108,14 @@ var BackupShowInfo = declare(CommandInfo{
 	Path: "backup show", Chapter: "Backups", Risk: ops.RiskRead, ButtonText: "Show backup", Needs: NeedsBackups,
 	HelpParent: BackupListInfo.Path,
 	Summary:    "one backup: contents, verification, and how long it is kept",
-	Example:    "backup show latest orders",
+	Example:    "backup show latest shop",
 	Args:       []Arg{optionalBackupIDArg, BackupDatabaseArg},
 })
 
 var BackupVerifyInfo = declare(CommandInfo{
 	Path: "backup verify", Chapter: "Backups", Risk: ops.RiskOperate, ButtonText: "Verify backup", Needs: NeedsBackups,
 	Summary: "verify a backup: restore it into a scratch database and compare",
-	Example: "backup verify latest orders",
+	Example: "backup verify latest shop",
 	Args:    []Arg{optionalBackupIDArg, BackupDatabaseArg},
 })
 
@@ -123,7 +123,7 @@ var RestoreIntoInfo = declare(CommandInfo{
 	Path: "restore into", Chapter: "Restoring", Risk: ops.RiskOperate, ArgInsidePath: true, Needs: NeedsBackups,
 	HelpParent: BackupBeforeInfo.Path,
 	Summary:    "restore a backup into a new database",
-	Example:    "restore latest into orders_before orders -- to look at what was there",
+	Example:    "restore latest into shop_before shop -- to look at what was there",
 	Aliases:    []string{"recover"},
 	Args: []Arg{
 		backupIDArg,
@@ -136,7 +136,7 @@ var RestoreOverInfo = declare(CommandInfo{
 	Path: "restore over", Chapter: "Restoring", Risk: ops.RiskDestroy, ArgInsidePath: true, Needs: NeedsBackups,
 	HelpParent: BackupBeforeInfo.Path,
 	Summary:    "replace the live database with a verified backup, and keep the previous one",
-	Example:    "restore latest over orders -- the import went wrong",
+	Example:    "restore latest over shop -- the import went wrong",
 	Args:       []Arg{backupIDArg, {Name: "database", Kind: DatabaseArg, Hint: "the live database to replace"}},
 })
 
@@ -144,7 +144,7 @@ var RestoreReleaseInfo = declare(CommandInfo{
 	Path: "restore release", Chapter: "Restoring", Risk: ops.RiskDestroy, Needs: NeedsBackupsOrProvider,
 	HelpParent: BackupBeforeInfo.Path,
 	Summary:    "delete for good the database that a restore replaced",
-	Example:    "restore release orders",
+	Example:    "restore release shop",
 	Args:       previousDatabaseArgs,
 })
 
@@ -152,7 +152,7 @@ var RestoreUndoInfo = declare(CommandInfo{
 	Path: "restore undo", Chapter: "Restoring", Risk: ops.RiskDestroy, Needs: NeedsBackups,
 	HelpParent: BackupBeforeInfo.Path,
 	Summary:    "undo a restore: make the previous database live again",
-	Example:    "restore undo orders",
+	Example:    "restore undo shop",
 	Args:       previousDatabaseArgs,
 })
 
@@ -161,7 +161,7 @@ var RewindForgetInfo = declare(CommandInfo{
 	HelpParent: BackupBeforeInfo.Path,
 	Summary:    "delete a temporary copy before its day is over",
 	ButtonText: "Delete copy",
-	Example:    "restore forget dbbot-look-42-20261220-140500 orders",
+	Example:    "restore forget dbbot-look-42-20261220-140500 shop",
 	Args: []Arg{
 		{Name: "copy", Kind: WordArg, Hint: "the copy that /db restore has made"},
 		{Name: "database", Kind: DatabaseArg, Hint: "whose copy"},
@@ -173,7 +173,7 @@ var RewindLiveInfo = declare(CommandInfo{
 	HelpParent: BackupBeforeInfo.Path,
 	Summary:    "replace all live data with earlier data, and keep a copy or backup",
 	ButtonText: "Replace data",
-	Example:    "restore live 2026-12-20T14:05Z orders -- the import went wrong",
+	Example:    "restore live 2026-12-20T14:05Z shop -- the import went wrong",
 	Aliases:    []string{"go back in time", "put the data back"},
 	Args: []Arg{
 		RewindPointArg,
@@ -195,7 +195,7 @@ var RewindLookInfo = declare(CommandInfo{
 	HelpParent: BackupBeforeInfo.Path,
 	Summary:    "restore earlier data to a temporary copy, for one day",
 	ButtonText: ViewPastDataButtonName,
-	Example:    "restore copy 2026-12-20T14:05Z orders",
+	Example:    "restore copy 2026-12-20T14:05Z shop",
 	Aliases:    []string{"look back", "show old data"},
 	Args: []Arg{
 		RewindPointArg,

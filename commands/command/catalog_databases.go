@@ -15,7 +15,7 @@ var pidArg = Arg{
 var ActivityInfo = declare(CommandInfo{
 	Path: "activity", Chapter: "Slow or stuck", Risk: ops.RiskRead,
 	Summary: "running queries, longest first: who, since when, and what they wait for",
-	Example: "activity orders",
+	Example: "activity shop",
 	Aliases: []string{
 		"queries", "running queries", "processes", "processlist", "sessions", "running", "cpu", "memory",
 		"out of memory", "ram", "ram full", "oldest transaction", "index progress",
@@ -27,7 +27,7 @@ var ActivityInfo = declare(CommandInfo{
 var BloatInfo = declare(CommandInfo{
 	Path: "bloat", Chapter: "Size and upkeep", Risk: ops.RiskRead, HelpParent: VacuumInfo.Path,
 	Summary: "tables with much empty space, by estimate, and how to free it",
-	Example: "bloat orders",
+	Example: "bloat shop",
 	Aliases: []string{"table bloat", "wasted space"},
 	Args:    []Arg{reportDatabaseArg},
 })
@@ -35,7 +35,7 @@ var BloatInfo = declare(CommandInfo{
 var CancelInfo = declare(CommandInfo{
 	Path: "cancel", Chapter: "Slow or stuck", Risk: ops.RiskOperate, HelpParent: TerminateInfo.Path,
 	Summary: "stop the query that a session runs",
-	Example: "cancel 4242 orders -- it holds up checkout",
+	Example: "cancel 4242 shop -- it holds up checkout",
 	Aliases: []string{"stop", "kill query", "stop query"},
 	Args: []Arg{
 		pidArg,
@@ -48,7 +48,7 @@ var CancelInfo = declare(CommandInfo{
 var ConnectionsInfo = declare(CommandInfo{
 	Path: "connections", Chapter: "Slow or stuck", Risk: ops.RiskRead,
 	Summary: "who uses the connections, which are idle, and how many are left",
-	Example: "connections orders",
+	Example: "connections shop",
 	Aliases: []string{
 		"connection", "clients", "pool", "connection pool", "too many clients", "connection slots", "pooler",
 		"pgbouncer", "connected",
@@ -59,7 +59,7 @@ var ConnectionsInfo = declare(CommandInfo{
 var DiagnoseInfo = declare(CommandInfo{
 	Path: "diagnose", Chapter: "Slow or stuck", Risk: ops.RiskRead, ButtonText: "Diagnose connection",
 	Summary: "why a database is unreachable: DNS, TCP, TLS, login, rights, and how to fix it",
-	Example: "diagnose orders",
+	Example: "diagnose shop",
 	Aliases: []string{
 		"unreachable", "cannot connect", "can't connect", "connection refused", "not reachable", "can't reach",
 		"authentication failed", "pg_hba.conf", "connection timed", "could not connect", "role does not exist",
@@ -81,7 +81,7 @@ var DiagnoseInfo = declare(CommandInfo{
 var ExplainInfo = declare(CommandInfo{
 	Path: "explain", Chapter: "Slow or stuck", Risk: ops.RiskRead,
 	Summary: "how PostgreSQL would run a statement, without running it",
-	Example: "explain 4f3a9c orders",
+	Example: "explain 4f3a9c shop",
 	Args: []Arg{
 		{Name: "statement", Kind: WordArg, Hint: "SQL, or the id that /db slow shows"},
 		{Name: "database", Kind: DatabaseArg, Hint: "where it was seen"},
@@ -91,7 +91,7 @@ var ExplainInfo = declare(CommandInfo{
 var ExtensionsInfo = declare(CommandInfo{
 	Path: "extensions", Chapter: "Size and upkeep", Risk: ops.RiskRead, HelpParent: CheckInfo.Path,
 	Summary: "the installed extensions, their versions, and which have an update",
-	Example: "extensions orders",
+	Example: "extensions shop",
 	Aliases: []string{"extension", "plugins", "installed extensions"},
 	Args:    []Arg{reportDatabaseArg},
 })
@@ -99,7 +99,7 @@ var ExtensionsInfo = declare(CommandInfo{
 var IndexesInfo = declare(CommandInfo{
 	Path: "indexes", Chapter: "Size and upkeep", Risk: ops.RiskRead,
 	Summary: "invalid, missing, duplicate or unused indexes, and how to fix them",
-	Example: "indexes orders",
+	Example: "indexes shop",
 	Aliases: []string{"index", "unused indexes", "index usage", "missing indexes"},
 	Args:    []Arg{reportDatabaseArg},
 })
@@ -107,7 +107,7 @@ var IndexesInfo = declare(CommandInfo{
 var LocksInfo = declare(CommandInfo{
 	Path: "locks", Chapter: "Slow or stuck", Risk: ops.RiskRead,
 	Summary: "blocked sessions, who blocks them, and how to fix it",
-	Example: "locks orders",
+	Example: "locks shop",
 	Aliases: []string{
 		"who blocks", "who is blocking", "blocked", "blocking", "blockers", "deadlocks", "waiting", "deadlock",
 		"deadlock detected", "lock timeout", "statement lock timeout", "obtain lock", "sharelock", "lock", "locked",
@@ -138,7 +138,7 @@ var ReplicationInfo = declare(CommandInfo{
 	Path: "replication", Chapter: "Size and upkeep", Risk: ops.RiskRead,
 	HelpParent: StatusInfo.Path, // only the server knows whether it has replicas
 	Summary:    "replicas and how far behind they are, slots and the WAL they keep, subscriptions, archiving",
-	Example:    "replication orders",
+	Example:    "replication shop",
 	Aliases:    []string{"replicas", "replica", "lag", "replica lag", "replica behind", "standby", "primary", "failover"},
 	Args:       []Arg{reportDatabaseArg},
 })
@@ -146,7 +146,7 @@ var ReplicationInfo = declare(CommandInfo{
 var SettingsInfo = declare(CommandInfo{
 	Path: "settings", Chapter: "Before production", Risk: ops.RiskRead, HelpParent: CheckInfo.Path,
 	Summary: "unsafe settings, settings that need a restart, and those that differ from the default",
-	Example: "settings orders",
+	Example: "settings shop",
 	Aliases: []string{"setting", "config", "configuration", "parameters"},
 	Args:    []Arg{reportDatabaseArg},
 })
@@ -154,7 +154,7 @@ var SettingsInfo = declare(CommandInfo{
 var SetupInfo = declare(CommandInfo{
 	Path: "setup", Chapter: "Before production", Risk: ops.RiskRead, HelpParent: CheckInfo.Path,
 	Summary: "the SQL that gives dbbot's roles their missing rights",
-	Example: "setup orders",
+	Example: "setup shop",
 	Aliases: []string{"grants", "roles", "privileges"},
 	Args:    []Arg{{Name: "database", Kind: DatabaseArg, Hint: "whose roles"}},
 })
@@ -162,7 +162,7 @@ var SetupInfo = declare(CommandInfo{
 var SizesInfo = declare(CommandInfo{
 	Path: "sizes", Chapter: "Size and upkeep", Risk: ops.RiskRead,
 	Summary: "what uses the disk: databases, tables, indexes, and how they grow",
-	Example: "sizes orders",
+	Example: "sizes shop",
 	Aliases: []string{
 		"size", "disk", "disk usage", "disk space", "storage", "biggest tables", "largest tables", "how big",
 		"how large", "no space left", "disk full", "out of disk", "\\l", "full", "free space", "tables by size",
@@ -178,7 +178,7 @@ var SizesInfo = declare(CommandInfo{
 var SlowInfo = declare(CommandInfo{
 	Path: "slow", Chapter: "Slow or stuck", Risk: ops.RiskRead, ButtonText: "Show slow statements",
 	Summary: "which statements take the most time, now and since the statistics began",
-	Example: "slow orders mean",
+	Example: "slow shop mean",
 	Aliases: []string{
 		"slow query", "slow queries", "slow statements", "slowest queries", "top queries", "statement timeout",
 	},
@@ -198,7 +198,7 @@ var TablesInfo = declare(CommandInfo{
 	Path: "tables", Chapter: "Size and upkeep", Risk: ops.RiskRead, ButtonText: "List tables",
 	HelpParent: SizesInfo.Path,
 	Summary:    "a list of all tables, or one in detail: columns, indexes, size, use, vacuum",
-	Example:    "tables items orders",
+	Example:    "tables items shop",
 	Aliases: []string{
 		"table", "columns", "describe", "describe table", "list tables", "all tables", "list all tables",
 		"how many rows", "row count", "number of rows", "\\d", "\\dt",
@@ -219,7 +219,7 @@ const PageArg = "page"
 var TerminateInfo = declare(CommandInfo{
 	Path: "terminate", Chapter: "Slow or stuck", Risk: ops.RiskDestroy,
 	Summary: "end a session and roll its transaction back",
-	Example: "terminate 4242 orders -- forgotten since noon",
+	Example: "terminate 4242 shop -- forgotten since noon",
 	Aliases: []string{"kill", "end session", "kill session"},
 	Args: []Arg{
 		pidArg,
@@ -233,7 +233,7 @@ var TerminateInfo = declare(CommandInfo{
 var TrendInfo = declare(CommandInfo{
 	Path: "trend", Chapter: "How it is", Risk: ops.RiskRead,
 	Summary: "charts of connections, throughput, size and more over time",
-	Example: "trend orders 7d",
+	Example: "trend shop 7d",
 	Aliases: []string{"trends", "graph", "graphs", "charts"},
 	Args: []Arg{
 		{Name: "database", Kind: DatabaseArg, Hint: "not needed if there is only one"},
@@ -247,7 +247,7 @@ var TrendInfo = declare(CommandInfo{
 var VacuumInfo = declare(CommandInfo{
 	Path: "vacuum", Chapter: "Size and upkeep", Risk: ops.RiskRead,
 	Summary: "dead rows, empty space, transaction ids, and the work of autovacuum",
-	Example: "vacuum orders",
+	Example: "vacuum shop",
 	Aliases: []string{"autovacuum", "dead rows", "wraparound"},
 	Args:    []Arg{reportDatabaseArg},
 })

@@ -18,7 +18,7 @@ var HealthInfo = declare(CommandInfo{
 var LogsInfo = declare(CommandInfo{
 	Path: "logs", Chapter: "Applications", Risk: ops.RiskRead,
 	Summary: "errors in the log of an application or PostgreSQL, and why a build failed",
-	Example: "logs orders errors 30m",
+	Example: "logs shop errors 30m",
 	Aliases: []string{"log", "build log", "server log", "errors", "exceptions", "stack trace"},
 	Args: []Arg{
 		{Name: "database", Kind: DatabaseArg, Optional: true, Hint: "for what PostgreSQL wrote about it"},
@@ -37,7 +37,7 @@ var LogsInfo = declare(CommandInfo{
 var TimelineInfo = declare(CommandInfo{
 	Path: "timeline", Chapter: "Applications", Risk: ops.RiskRead,
 	Summary: "changes and problems: deployments, migrations, restores, variables, errors, alarms, provider incidents",
-	Example: "timeline orders 24h",
+	Example: "timeline shop 24h",
 	Aliases: []string{
 		"what changed", "what broke", "what happened", "relation does not exist", "column does not exist",
 	},

@@ -27,7 +27,7 @@ var MigrateAcceptInfo = declare(CommandInfo{
 	Path: "migrate accept", Chapter: "Migrations", Risk: ops.RiskOperate, Effect: EditsMigrationHistory,
 	HelpParent: MigrateResolveInfo.Path,
 	Summary:    "accept differences between the files and the migration history",
-	Example:    "migrate accept orders -- the first ten were squashed", Needs: NeedsMigrations,
+	Example:    "migrate accept shop -- the first ten were squashed", Needs: NeedsMigrations,
 	Args: []Arg{RequiredDatabaseArg, AcceptModelsArg, AcceptScopeArg, ShownHoldArg},
 })
 
@@ -63,7 +63,7 @@ var MigrateBaselineInfo = declare(CommandInfo{
 	Path: "migrate baseline", Chapter: "Migrations", Risk: ops.RiskDestroy, Effect: EditsMigrationHistory,
 	HelpParent: MigrateResolveInfo.Path,
 	Summary:    "mark migrations as applied on an existing database",
-	Example:    "migrate baseline 3 orders", Needs: NeedsMigrations,
+	Example:    "migrate baseline 3 shop", Needs: NeedsMigrations,
 	Args: []Arg{VersionArg, RequiredDatabaseArg},
 })
 
@@ -71,7 +71,7 @@ var MigrateDeferInfo = declare(CommandInfo{
 	Path: "migrate defer", Chapter: "Migrations", Risk: ops.RiskOperate, Effect: EditsMigrationHistory,
 	HelpParent: MigrateUpInfo.Path,
 	Summary:    "run migrations that only drop after the next release",
-	Example:    "migrate defer orders", Needs: NeedsMigrations,
+	Example:    "migrate defer shop", Needs: NeedsMigrations,
 	Args: []Arg{UpToVersionArg, RequiredDatabaseArg},
 })
 
@@ -84,7 +84,7 @@ var (
 var MigrateDownInfo = declare(CommandInfo{
 	Path: "migrate down", Chapter: "Migrations", Risk: ops.RiskDestroy, Effect: RunsMigrations, Needs: NeedsMigrations,
 	Summary: "undo the last migration, the last n, or all after a version",
-	Example: "migrate down 1 orders -- back to before the gift notes",
+	Example: "migrate down 1 shop -- back to before the gift notes",
 	Aliases: []string{"rollback", "roll back", "undo migration", "revert", "revert migration", "roll back migration"},
 	Args: []Arg{
 		{Name: "n", Kind: NumberArg, Optional: true, Hint: "number of migrations. Default: 1"},
@@ -99,7 +99,7 @@ var MigrateForceInfo = declare(CommandInfo{
 	Path: "migrate force", Chapter: "Migrations", Risk: ops.RiskDestroy, Effect: EditsMigrationHistory,
 	HelpParent: MigrateResolveInfo.Path,
 	Summary:    "set the recorded version without running SQL (golang-migrate)",
-	Example:    "migrate force 4 orders -- 5 was undone by hand", Needs: NeedsMigrations,
+	Example:    "migrate force 4 shop -- 5 was undone by hand", Needs: NeedsMigrations,
 	Args: []Arg{VersionArg, RequiredDatabaseArg},
 })
 
@@ -107,7 +107,7 @@ var MigrateGotoInfo = declare(CommandInfo{
 	Path: "migrate goto", Chapter: "Migrations", Risk: ops.RiskDestroy, Effect: RunsMigrations, Needs: NeedsMigrations,
 	HelpParent: MigrateUpInfo.Path,
 	Summary:    "go up or down to a version",
-	Example:    "migrate goto 3 orders",
+	Example:    "migrate goto 3 shop",
 	Args:       []Arg{VersionArg, RequiredDatabaseArg},
 })
 
@@ -115,7 +115,7 @@ var MigrateHistoryInfo = declare(CommandInfo{
 	Path: "migrate history", Chapter: "Migrations", Risk: ops.RiskRead, ButtonText: "Show migration history",
 	HelpParent: RequestsInfo.Path,
 	Summary:    "which migrations were requested and approved, by whom, and how they ended",
-	Example:    "migrate history orders", Needs: NeedsMigrations,
+	Example:    "migrate history shop", Needs: NeedsMigrations,
 	Aliases: []string{"migration history", "last migration", "recent migrations", "who ran migration", "who migrated"},
 	Args:    []Arg{RequiredDatabaseArg},
 })
@@ -123,14 +123,14 @@ var MigrateHistoryInfo = declare(CommandInfo{
 var MigratePlanInfo = declare(CommandInfo{
 	Path: "migrate plan", Chapter: "Migrations", Risk: ops.RiskRead, ButtonText: "Show migration plan",
 	Summary: "what migrate up would do: the SQL, its locks, lost data",
-	Example: "migrate plan orders", Needs: NeedsMigrations,
+	Example: "migrate plan shop", Needs: NeedsMigrations,
 	Args: []Arg{pendingCountArg, UpToVersionArg, UnmergedChangeArg, RequiredDatabaseArg},
 })
 
 var MigrateResolveInfo = declare(CommandInfo{
 	Path: "migrate resolve", Chapter: "Migrations", Risk: ops.RiskDestroy, Effect: EditsMigrationHistory,
 	Summary: "mark one migration as applied or rolled back, without running it",
-	Example: "migrate resolve 20260110120000_gift_notes rolled-back orders", Needs: NeedsMigrations,
+	Example: "migrate resolve 20260110120000_gift_notes rolled-back shop", Needs: NeedsMigrations,
 	Args: []Arg{
 		{Name: "name", Kind: WordArg, Hint: "of the migration"},
 		{
@@ -144,7 +144,7 @@ var MigrateResolveInfo = declare(CommandInfo{
 var MigrateStatusInfo = declare(CommandInfo{
 	Path: "migrate status", Chapter: "Migrations", Risk: ops.RiskRead, ButtonText: "Show migrations",
 	Summary: "applied and pending migrations, and problems that the tool does not show",
-	Example: "migrate status orders", Needs: NeedsMigrations,
+	Example: "migrate status shop", Needs: NeedsMigrations,
 	Aliases: []string{"migration", "migrations", "pending migrations"},
 	Args:    []Arg{RequiredDatabaseArg},
 })
@@ -152,7 +152,7 @@ var MigrateStatusInfo = declare(CommandInfo{
 var MigrateUpInfo = declare(CommandInfo{
 	Path: "migrate up", Chapter: "Migrations", Risk: ops.RiskChange, Effect: RunsMigrations, ButtonText: "Request migration",
 	Summary: "apply the pending migrations, the next n, or all up to a version",
-	Example: "migrate up orders -- the gift notes", Needs: NeedsMigrations,
+	Example: "migrate up shop -- the gift notes", Needs: NeedsMigrations,
 	Aliases: []string{
 		"migrate deploy", "run migrations", "run pending migrations", "apply pending migrations", "apply migrations",
 	},
@@ -163,7 +163,7 @@ var RestoreRowsInfo = declare(CommandInfo{
 	Path: "restore rows", Chapter: "Restoring", Risk: ops.RiskChange, Needs: NeedsBackupsOrProvider,
 	HelpParent: BackupBeforeInfo.Path,
 	Summary:    "restore missing rows from a copy",
-	Example:    "restore rows orders_20261220_0300 orders",
+	Example:    "restore rows shop_20261220_0300 shop",
 	Args: []Arg{
 		{Name: "copy", Kind: WordArg, Hint: "the copy that /db restore has made"},
 		{Name: "database", Kind: DatabaseArg, Hint: "the live one"},
@@ -181,7 +181,7 @@ var RestoreRowsInfo = declare(CommandInfo{
 var RunInfo = declare(CommandInfo{
 	Path: "run", Chapter: "One statement", Risk: ops.RiskChange,
 	Summary: "run SQL, and keep the old rows for a week",
-	Example: "run DELETE FROM carts WHERE id = 17 orders -- ordered twice",
+	Example: "run DELETE FROM carts WHERE id = 17 shop -- ordered twice",
 	Args: []Arg{
 		{
 			Name: StatementArg, Kind: WordArg,
@@ -196,7 +196,7 @@ var SeriesInfo = declare(CommandInfo{
 	Path: approval.SeriesCommand, Chapter: "One statement", Risk: ops.RiskChange, Needs: NeedsAgents,
 	HelpParent: RunInfo.Path,
 	Summary:    "let your coding agent change rows of some tables, with one approval for all statements",
-	Example:    "series 200 30m carts users orders -- remove duplicate carts",
+	Example:    "series 200 30m carts users shop -- remove duplicate carts",
 	Args: []Arg{
 		{Name: "rows", Kind: NumberArg, Hint: "how many rows may change. A row that changes twice counts twice"},
 		{Name: "minutes", Kind: MinutesArg, Hint: "how long the series lasts, at most 4h"},
@@ -208,7 +208,7 @@ var SeriesInfo = declare(CommandInfo{
 var UndoInfo = declare(CommandInfo{
 	Path: "undo", Chapter: "One statement", Risk: ops.RiskChange, HelpParent: BackupBeforeInfo.Path,
 	Summary: "revert the rows or the migrations of a request",
-	Example: "undo 12 orders",
+	Example: "undo 12 shop",
 	Args: []Arg{
 		{Name: "request", Kind: NumberArg, Hint: "what it has changed is reverted"},
 		{Name: "database", Kind: DatabaseArg, Hint: "where it ran"},

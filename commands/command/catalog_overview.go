@@ -5,7 +5,7 @@ import "github.com/dbbot/dbbot/ops"
 var CauseInfo = declare(CommandInfo{
 	Path: "cause", Chapter: "How it is", Risk: ops.RiskRead, HelpParent: StatusInfo.Path,
 	Summary: "why a PostgreSQL error happened, and how to fix it. Pasting the error is enough",
-	Example: `cause "deadlock detected" orders`,
+	Example: `cause "deadlock detected" shop`,
 	Args: []Arg{
 		PastedErrorArg,
 		{
@@ -19,7 +19,7 @@ var CauseInfo = declare(CommandInfo{
 var CheckInfo = declare(CommandInfo{
 	Path: "check", Chapter: "Before production", Risk: ops.RiskRead, ButtonText: "Show checklist",
 	Summary: "checklist before production: problems, why they matter, and how to fix them",
-	Example: "check orders",
+	Example: "check shop",
 	Aliases: []string{"checklist"},
 	Args: []Arg{
 		{

@@ -16,7 +16,7 @@ const (
 var QueryInfo = declare(CommandInfo{
 	Path: "query", Chapter: "One statement", Risk: ops.RiskRead, Needs: NeedsQueries,
 	Summary: "run one SELECT, and see its rows privately",
-	Example: "query SELECT status, count(*) FROM orders GROUP BY status orders",
+	Example: "query SELECT status, count(*) FROM orders GROUP BY status shop",
 	Args: []Arg{
 		{Name: StatementArg, Kind: WordArg, Hint: "one SELECT"},
 		{Name: "database", Kind: DatabaseArg, Hint: "where it runs"},
@@ -29,6 +29,6 @@ var GrantColumnsInfo = declare(CommandInfo{
 	Path: "columns grant", Chapter: "One statement", Risk: ops.RiskChange, Needs: NeedsQueries,
 	HelpParent: QueryInfo.Path,
 	Summary:    "let queries read new tables and columns, except the hidden ones",
-	Example:    "columns grant orders",
+	Example:    "columns grant shop",
 	Args:       []Arg{{Name: "database", Kind: DatabaseArg, Hint: "the database with the new columns"}},
 })

@@ -5,7 +5,7 @@ import "github.com/dbbot/dbbot/ops"
 var BranchesInfo = declare(CommandInfo{
 	Path: "branches", Chapter: "Applications", Risk: ops.RiskRead, Needs: NeedsProvider,
 	Summary: "preview branches unused for a week, and what they cost",
-	Example: "branches orders",
+	Example: "branches shop",
 	Aliases: []string{"preview branches", "stale branches"},
 	Args:    []Arg{{Name: "database", Kind: DatabaseArg, Hint: "a database at Neon"}},
 })
@@ -14,7 +14,7 @@ var BranchesDeleteInfo = declare(CommandInfo{
 	Path: "branches delete", Chapter: "Applications", Risk: ops.RiskDestroy, Needs: NeedsProvider,
 	HelpParent: BranchesInfo.Path,
 	Summary:    "delete preview branches unused for a week",
-	Example:    "branches delete orders",
+	Example:    "branches delete shop",
 	Aliases:    []string{"delete preview branches"},
 	Args: []Arg{
 		{Name: "database", Kind: DatabaseArg, Hint: "the database at Neon"},

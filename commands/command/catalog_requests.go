@@ -34,7 +34,7 @@ var auditPeriodArg = Arg{
 var AuditInfo = declare(CommandInfo{
 	Path: "audit", Chapter: "Who did what", Risk: ops.RiskRead,
 	Summary: "who did what, and who was refused",
-	Example: "audit orders",
+	Example: "audit shop",
 	Args: []Arg{
 		{Name: "database", Kind: DatabaseArg, Optional: true, Hint: "only events on this database"},
 		{Name: "person|request", Kind: WordArg, Optional: true, Hint: "only events of this person or request"},

@@ -1,6 +1,7 @@
 package commandtest
 
 import (
+	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/commands/command"
@@ -41,6 +42,11 @@ var (
 	Reporting   = ops.Target{Database: "reporting", Environment: "staging"}
 	ShopTargets = []ops.Target{Orders, Reporting}
 )
+
+// AdaptExample returns a command's example for the tests' database, which is called orders.
+func AdaptExample(info command.CommandInfo) string {
+	return strings.ReplaceAll(info.Example, "shop", Orders.Database)
+}
 
 const (
 	Seconds = ops.Duration(time.Second)

@@ -38,7 +38,7 @@ func parseRowRestore(v command.Values) (rowChangePlan, ops.Target, error) {
 
 	_, hasColumns := v.Args[command.ColumnsArg]
 	_, hasCondition := v.Args[command.ConditionArg]
-	const example = "For example: /db restore rows <copy> orders changed customers columns=credits where credits = 0"
+	const example = "For example: /db restore rows <copy> shop changed customers columns=credits where credits = 0"
 	switch {
 	case hasColumns && len(plan.Columns) == 0, hasCondition && plan.Condition == "":
 		return plan, target, &ops.Error{Message: "“columns” and “where” need a value.", Hint: example}

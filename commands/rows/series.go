@@ -42,7 +42,10 @@ func (s seriesPlan) checkLimits() error {
 	maxMinutes := int(maxSeriesDuration.Minutes())
 	switch {
 	case len(s.Tables) == 0:
-		return &ops.Error{Message: "A series needs at least one table.", Hint: "For example: series 200 30m carts users orders"}
+		return &ops.Error{
+			Message: "A series needs at least one table.",
+			Hint:    "For example: series 200 30m carts users shop",
+		}
 	case s.Rows < 1 || s.Rows > tablerows.MaxRows:
 		return &ops.Error{Message: fmt.Sprintf("A series can change 1 to %d rows.", tablerows.MaxRows), Hint: "Request fewer rows, or write a migration."}
 	case s.Minutes < 1 || s.Minutes > maxMinutes:

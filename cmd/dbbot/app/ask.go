@@ -13,7 +13,7 @@ import (
 
 type AskCommand struct {
 	terminal.ConfigFlag
-	Words   []string `arg:"" help:"The words that you type after /db in Slack, such as: status orders"`
+	Words   []string `arg:"" help:"The words that you type after /db in Slack, such as: status shop"`
 	JSON    bool     `name:"json" help:"Print one JSON object for scripts, with exact numbers and all rows of tables."`
 	CSV     bool     `name:"csv" help:"Print all rows of a query as CSV, if the policy allows exports."`
 	Exact   bool     `name:"exact" help:"With --csv: add no apostrophe before formulas. Not for spreadsheets."`
@@ -101,7 +101,7 @@ func newQuietTerminalApp(cfg config.Config, p *terminal.Process) (*App, error) {
 }
 
 func (AskCommand) Help() string {
-	return "For example: dbbot ask status orders. This needs no Slack tokens. " +
+	return "For example: dbbot ask status shop. This needs no Slack tokens. " +
 		"In an application's repository, it needs no configuration either: dbbot ask migrate plan. " +
 		"Exit codes: 0 OK, 1 warning or critical, 2 unknown or not understood."
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/commands"
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
@@ -49,8 +50,8 @@ func TestEveryQuestionWorksAtTerminalAsTextAndJSON(t *testing.T) {
 		if about.Risk != ops.RiskRead {
 			continue
 		}
-		_, text, lacks := programtest.Run(t, vars, "ask", about.Example)
-		_, out, errs := programtest.Run(t, vars, "ask", "--json", about.Example)
+		_, text, lacks := programtest.Run(t, vars, "ask", commandtest.AdaptExample(about))
+		_, out, errs := programtest.Run(t, vars, "ask", "--json", commandtest.AdaptExample(about))
 		var document answer.Document
 		if lacks == "" && (text == "" || errs != "" || json.Unmarshal([]byte(out), &document) != nil) || lacks != errs {
 			t.Errorf("%s: want an answer as text and as JSON, or the same error twice; got:\n%s%s\n%s%s",

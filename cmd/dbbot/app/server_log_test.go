@@ -9,6 +9,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/commands"
+	"github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
@@ -32,7 +33,7 @@ func TestQuestionsCauseNoErrorsInServerLog(t *testing.T) {
 	questions := []string{"tables orders orders", "explain orders SELECT * FROM orders"}
 	for _, about := range commands.All(commands.Tools{}).Commands() {
 		if about.Risk == ops.RiskRead {
-			questions = append(questions, about.Example)
+			questions = append(questions, commandtest.AdaptExample(about))
 		}
 	}
 

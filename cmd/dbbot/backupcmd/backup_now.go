@@ -40,8 +40,8 @@ func (backupNowCommand) FieldHelp() map[string]string {
 func (backupNowCommand) Help() string {
 	return `For example, without a configuration file:
 
-    dbbot backup now --store file:///mnt/disk --database orders \
-        --server postgres://postgres@db.example/orders
+    dbbot backup now --store file:///mnt/disk --database shop \
+        --server postgres://postgres@db.example/shop
 
 The server's URL names the database to back up. --database is the name for its backups. ` +
 		`If a migration runs on the same database, dbbot waits a moment. ` +
@@ -58,7 +58,7 @@ func (bnc backupNowCommand) Run(ctx context.Context, p *terminal.Process) error 
 	isValidName := bnc.Database != "" && backup.NewID(bnc.Database, time.Now()).Database() == bnc.Database
 	if bnc.Store != "" && !isValidName {
 		return terminal.NewUsageError("--database must be a short name in lower case.",
-			"Add, for example, --database orders. dbbot stores the backups under this name.")
+			"Add, for example, --database shop. dbbot stores the backups under this name.")
 	}
 	d, err := bnc.openStore(ctx, p, "", bnc.applyAgeKey, bnc.applyBackupURL, bnc.applyFlags)
 	if err != nil {

@@ -88,7 +88,10 @@ func (b bareMachine) runRepairScript(database, file string) {
 func TestRestoreHelpHasCompleteInstructions(t *testing.T) {
 	t.Parallel()
 	_, help, _ := programtest.Run(t, nil, "restore", "--help")
-	for _, want := range []string{"dbbot backup list --store s3://backups/shop", "--identity", "PGPASSWORD", "dbbot restore latest into orders_new", "pg_restore --create -d postgres", "Exit codes"} {
+	for _, want := range []string{
+		"dbbot backup list --store s3://backups/shop", "--identity", "PGPASSWORD",
+		"dbbot restore latest into shop_new", "pg_restore --create -d postgres", "Exit codes",
+	} {
 		if !strings.Contains(help, want) {
 			t.Errorf("%q is not in:\n%s", want, help)
 		}

@@ -51,7 +51,7 @@ func (RestoreCommand) Help() string {
 2. Restore a backup into a new database. This changes no existing database:
 
     export PGPASSWORD=…
-    dbbot restore latest into orders_new --store s3://backups/shop \
+    dbbot restore latest into shop_new --store s3://backups/shop \
         --identity key.txt --server postgres://postgres@localhost/postgres
 
 ` + "The database gets its name only after dbbot has compared it with the backup's manifest. If " +
@@ -60,9 +60,9 @@ func (RestoreCommand) Help() string {
 
 3. Or replace a live database. dbbot closes the old database and keeps it under a name with the date:
 
-    dbbot restore latest over orders …
-    dbbot restore undo orders …           make the old database live again
-    dbbot restore release orders …        delete the old database for good
+    dbbot restore latest over shop …
+    dbbot restore undo shop …             make the old database live again
+    dbbot restore release shop …          delete the old database for good
 
 4. On a new server, give the roles their logins, passwords and memberships. The server's own roles do not change:
 

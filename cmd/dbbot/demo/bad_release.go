@@ -39,7 +39,7 @@ func (d *Demo) BreakCheckout(ctx context.Context) (outcome string, _ error) {
 	defer cancel()
 	for !s.isCheckoutFailing.Load() {
 		if !ops.Sleep(ctx, pushPollInterval) {
-			return "", errors.New("the release is not live. To see what it waits for, type /db status orders")
+			return "", errors.New("the release is not live. To see what it waits for, type /db status shop")
 		}
 	}
 	return "It is live, and the checkout fails.", nil
@@ -82,7 +82,7 @@ func (d *demoShop) simulateFailedCheckout(ctx context.Context, now time.Time) {
 	ctx, cancel := context.WithTimeout(ctx, checkoutInterval)
 	defer cancel()
 
-	if err := d.runSession(ctx, clientSession{"storefront", "orders", emptyDroppedBasket}); err != nil {
+	if err := d.runSession(ctx, clientSession{"storefront", "shop", emptyDroppedBasket}); err != nil {
 		d.Vercel.AddLogLines(emulator.LogLine{At: now, Message: missingColumnError, Path: "/api/checkout"})
 	}
 }

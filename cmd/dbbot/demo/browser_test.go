@@ -37,10 +37,10 @@ func TestDemoShowsStatusAndRunsApprovedChangeInBrowser(t *testing.T) {
 func testStatusIsShownAndShared(t *testing.T, browser context.Context, address string) {
 	t.Helper()
 	page := openPage(t, browser, 1180, 620, address+"?as=U0ANA&channel=C0DBOPS")
-	page.typeKeys("/db status orders\r")
+	page.typeKeys("/db status shop\r")
 	const last = `#log article:last-of-type `
 	page.waitVisible(last + `[data-action-id^="share"]`)
-	page.expectText(last, `orders · production`, `\d+ of \d+`)
+	page.expectText(last, `shop · production`, `\d+ of \d+`)
 	page.click(last + `[data-action-id^="details"]`)
 	page.waitVisible(last + `[data-action-id^="less"]`)
 	page.expectText(last, `PostgreSQL 1\d`, `Blocked sessions`)
@@ -57,7 +57,7 @@ func testStatusIsShownAndShared(t *testing.T, browser context.Context, address s
 	// Lee reads on a phone what Ana has shared.
 	phone := openPage(t, browser, 380, 800, address+"?as=U0LEE&channel=C0DBOPS")
 	phone.waitVisible(last + `[data-action-id^="refresh"]`)
-	phone.expectText(last, `orders · production`)
+	phone.expectText(last, `shop · production`)
 	if wide := evaluate[bool](phone, `document.documentElement.scrollWidth > innerWidth`); wide {
 		t.Error("at 380 pixels the page has to be scrolled sideways")
 	}
@@ -68,7 +68,7 @@ func testStatusIsShownAndShared(t *testing.T, browser context.Context, address s
 func testApprovedChangeSucceeds(t *testing.T, browser context.Context, address string) {
 	t.Helper()
 	page := openPage(t, browser, 1180, 1020, address+"?as=U0ANA&channel=C0ORDERS")
-	page.typeKeys("/db locks orders\r")
+	page.typeKeys("/db locks shop\r")
 	locks := page.waitForMessage("Only visible to you") // an alarm can come at any time, so it may not be the last message
 	terminate := locks + `[data-action-id^="terminate"]`
 	for tries := 0; !evaluate[bool](page, `document.querySelector(`+quoteJS(terminate)+`) !== null`); tries++ {

@@ -31,7 +31,7 @@ func (d *demoShop) providerDatabases() []string {
 	if providerAddresses[d.provider] == "" {
 		return []string{"reporting"}
 	}
-	return []string{"orders", "reporting"}
+	return []string{"shop", "reporting"}
 }
 
 // copyDatabasesAndStartStateServer keeps the earlier state of the provider's databases, after which the reports lose a
@@ -101,7 +101,7 @@ func (d *Demo) DeleteOrders(ctx context.Context) (outcome string, _ error) {
 		count = tag.RowsAffected()
 		return err
 	}
-	if err := d.shop.runSession(ctx, clientSession{"cleanup-script", "orders", deleteOrders}); err != nil {
+	if err := d.shop.runSession(ctx, clientSession{"cleanup-script", "shop", deleteOrders}); err != nil {
 		return "", err
 	}
 
@@ -116,15 +116,16 @@ func (d *Demo) takeLastNightsBackup(ctx context.Context, backups *service.Servic
 	s := d.shop
 	ignoreProgress := func(string, int64, int64) {}
 	origin := service.Origin{By: "schedule"}
-	manifest, err := backups.TakeBackup(ctx, "orders", origin, ignoreProgress)
+	manifest, err := backups.TakeBackup(ctx, "shop", origin, ignoreProgress)
 	if err != nil {
 		return err
 	}
-	id, err := backdateBackup(filepath.Join(s.cluster.Dir, "backups", "orders"), manifest, lastNightlyBackupTime(time.Now()))
+	folder := filepath.Join(s.cluster.Dir, "backups", "shop")
+	id, err := backdateBackup(folder, manifest, lastNightlyBackupTime(time.Now()))
 	if err != nil {
 		return err
 	}
-	_, err = backups.VerifyAndRecord(ctx, "orders", id, backup.VerifyByRestoring, origin, ignoreProgress)
+	_, err = backups.VerifyAndRecord(ctx, "shop", id, backup.VerifyByRestoring, origin, ignoreProgress)
 	return err
 }
 

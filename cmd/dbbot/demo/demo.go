@@ -102,8 +102,8 @@ type Addresses struct {
 	PullRequests string // the page with dbbot's comments; empty without git
 	Repository   string // the folder of the shop's git repository; empty without git
 
-	State                                ops.Secret // dbbot's own database
-	OrdersReader, OrdersOwner, Superuser ops.Secret
+	State                            ops.Secret // dbbot's own database
+	ShopReader, ShopOwner, Superuser ops.Secret
 }
 
 func (d *Demo) Addresses() Addresses {
@@ -114,8 +114,8 @@ func (d *Demo) Addresses() Addresses {
 		PullRequests: d.pullRequestsURL,
 		Repository:   s.repositoryDir,
 		State:        s.stateURL,
-		OrdersReader: s.databaseURL(s.readerRole, "orders"),
-		OrdersOwner:  s.databaseURL(s.ownerRole, "orders"),
+		ShopReader:   s.databaseURL(s.readerRole, "shop"),
+		ShopOwner:    s.databaseURL(s.ownerRole, "shop"),
 		Superuser:    ops.Secret(s.cluster.URL("postgres")),
 	}
 }
@@ -167,7 +167,7 @@ func (c Command) startParts(ctx context.Context, d *Demo) error {
 }
 
 func (d *Demo) printNextSteps() {
-	steps := fmt.Sprintf("Open %s and type /db status orders. The page shows the next steps.\n", d.slack.pageURL)
+	steps := fmt.Sprintf("Open %s and type /db status shop. The page shows the next steps.\n", d.slack.pageURL)
 	if dir := d.shop.repositoryDir; dir != "" {
 		steps += "These commands do the same as its buttons:\n"
 		steps += fmt.Sprintf("  To merge a mistake: git -C %s merge %s\n", dir, renameStock.name)
@@ -224,7 +224,7 @@ func (d *Demo) startShop(ctx context.Context, provider string, tool migrate.Tool
 	d.addCleanupFunc(s.log.Close)
 	d.addCleanupFunc(s.cluster.StopAndRemoveIfTemporary)
 	d.printProgress("%s, only for the demo, in %s", s.cluster, s.cluster.Dir)
-	orders, reporting, err := s.createSampleData(ctx)
+	shop, reporting, err := s.createSampleData(ctx)
 	if err != nil {
 		return err
 	}
@@ -232,7 +232,8 @@ func (d *Demo) startShop(ctx context.Context, provider string, tool migrate.Tool
 	if !s.hasStatStatements {
 		extension = "without pg_stat_statements, which is not installed"
 	}
-	d.printProgress("databases orders (production, %d rows, %s) and reporting (staging, %d rows)", orders, extension, reporting)
+	d.printProgress("databases shop (production, %d rows, %s) and reporting (staging, %d rows)",
+		shop, extension, reporting)
 	if err := d.copyDatabasesAndStartStateServer(ctx); err != nil {
 		return err
 	}
@@ -256,7 +257,7 @@ func (d *Demo) startEmulatedServicesAndEvents(ctx context.Context) (err error) {
 	s.RDS.OnRestored, s.supabase.OnRestored = s.Neon.OnRestored, s.Neon.OnRestored
 	s.Neon.StartCompute = func() (host string, stop func(), err error) { return d.startCopyOfShopServer(ctx) }
 	d.addCleanupFunc(s.Neon.Close)
-	healthAddress, err := d.serveOnFreePort(ShopHealthEndpoint{s.databaseURL(s.ownerRole, "orders"), s.canCustomersPay})
+	healthAddress, err := d.serveOnFreePort(ShopHealthEndpoint{s.databaseURL(s.ownerRole, "shop"), s.canCustomersPay})
 	if err != nil {
 		return err
 	}
@@ -289,13 +290,13 @@ func (d *Demo) writeAndLoadConfig() (config.Config, error) {
 	provider := providerAddresses[s.provider]
 	redis, _ := d.process.Env("REDIS_URL") // one instance needs no Redis
 	values := map[string]ops.Secret{
-		"ORDERS_URL":          s.databaseURL(s.readerRole, "orders"),
-		"ORDERS_OWNER_URL":    s.databaseURL(s.ownerRole, "orders"),
-		"ORDERS_KEEPER_URL":   s.databaseURL(s.backupRole, "orders"),
-		"ORDERS_ADMIN_URL":    ops.Secret(s.cluster.URL("orders")),
-		"ORDERS_QUERY_URL":    s.databaseURL(s.queryRole, "orders"),
+		"SHOP_URL":            s.databaseURL(s.readerRole, "shop"),
+		"SHOP_OWNER_URL":      s.databaseURL(s.ownerRole, "shop"),
+		"SHOP_KEEPER_URL":     s.databaseURL(s.backupRole, "shop"),
+		"SHOP_ADMIN_URL":      ops.Secret(s.cluster.URL("shop")),
+		"SHOP_QUERY_URL":      s.databaseURL(s.queryRole, "shop"),
 		"HIDDEN_COLUMN":       ops.Secret(hiddenColumn.String()),
-		"ORDERS_PROVIDER":     ops.Secret(provider),
+		"SHOP_PROVIDER":       ops.Secret(provider),
 		"REPORTING_URL":       s.databaseURL(s.readerRole, "reporting"),
 		"REPORTING_OWNER_URL": s.databaseURL(s.ownerRole, "reporting"),
 		"REPORTING_QUERY_URL": s.databaseURL(s.queryRole, "reporting"),
@@ -362,7 +363,7 @@ func (d *Demo) newApp() (*app.App, net.Listener, error) {
 	d.agentsURL = cfg.HTTP.Agents + "/mcp"
 	a, err := app.NewForSlack(cfg, terminal.NewLog(d.process.Stderr, cfg.Log))
 	if err == nil {
-		err = d.startPullRequestPage(a.NewTools(cfg).Migrations, cfg.Database("orders").Target())
+		err = d.startPullRequestPage(a.NewTools(cfg).Migrations, cfg.Database("shop").Target())
 	}
 	if err != nil {
 		_ = listener.Close()

@@ -18,7 +18,7 @@ var anaAndLee = []string{anaID, leeID}
 func (d *Demo) listGuideSteps() []workspace.GuideStep {
 	status := workspace.GuideStep{
 		Title: "Status", People: anaAndLee,
-		Text: "You are Ana, an engineer. Type `/db status orders` below, and press *Terminate*. " +
+		Text: "You are Ana, an engineer. Type `/db status shop` below, and press *Terminate*. " +
 			"Then *Approve* as Lee, a lead. A new status is green.",
 	}
 	steps := append([]workspace.GuideStep{status}, d.shop.listMigrationSteps()...)
@@ -26,23 +26,23 @@ func (d *Demo) listGuideSteps() []workspace.GuideStep {
 	steps = append(steps,
 		workspace.GuideStep{
 			Title: "Backup", People: []string{leeID},
-			Text: "Type `/db backup now orders` as Lee. dbbot tests the backup by restoring it.",
+			Text: "Type `/db backup now shop` as Lee. dbbot tests the backup by restoring it.",
 		},
 		workspace.GuideStep{
 			Title: "Lost rows", People: anaAndLee,
 			Action: &workspace.GuideAction{Label: "Delete orders", Run: d.DeleteOrders},
-			Text: "Delete some orders. As Ana, type `/db restore orders`. " +
+			Text: "Delete some orders. As Ana, type `/db restore shop`. " +
 				"Press *Restore to a copy*, then *Restore orders*. Lee approves both.",
 		},
 		workspace.GuideStep{
 			Title: "Query", People: []string{anaID},
-			Text: "Type `/db query SELECT name, country FROM customers LIMIT 3 orders`. " +
+			Text: "Type `/db query SELECT name, country FROM customers LIMIT 3 shop`. " +
 				"Then try the hidden column `email`.",
 		},
 		workspace.GuideStep{
 			Title: "Rollback", People: anaAndLee,
 			Action: &workspace.GuideAction{Label: "Release a bug", Run: d.BreakCheckout},
-			Text:   "Release a bug. As Ana, type `/db status orders`, and press *Roll back*. Lee approves.",
+			Text:   "Release a bug. As Ana, type `/db status shop`, and press *Roll back*. Lee approves.",
 		},
 	)
 
@@ -65,7 +65,7 @@ func (d *demoShop) newUndoStep() workspace.GuideStep {
 		People: anaAndLee,
 		Action: &workspace.GuideAction{Label: "Merge " + teapotSale.name, Run: mergeSale},
 		Text: "Merge a sale, and *Request it*. After Lee's approval, " +
-			"`/db query SELECT name, price FROM products ORDER BY price LIMIT 3 orders` shows free teapots. " +
+			"`/db query SELECT name, price FROM products ORDER BY price LIMIT 3 shop` shows free teapots. " +
 			"Press *Undo*, approve, and run the revert that your terminal shows.",
 	}
 }
@@ -74,7 +74,7 @@ func (d *demoShop) listMigrationSteps() []workspace.GuideStep {
 	if d.repositoryDir == "" {
 		return []workspace.GuideStep{{
 			Title: "Migration", People: anaAndLee,
-			Text: "Type `/db migrate up orders` as Ana. Then press *Approve* as Lee.",
+			Text: "Type `/db migrate up shop` as Ana. Then press *Approve* as Lee.",
 		}}
 	}
 

@@ -93,7 +93,7 @@ func (b *browserPage) followLostRowsStep() {
 	b.confirmDialog()
 	b.approveAsLee("Request #5")
 
-	b.typeCommand("/db query SELECT count(*) AS returned_items FROM order_items WHERE order_id % 330 = 1 orders")
+	b.typeCommand("/db query SELECT count(*) AS returned_items FROM order_items WHERE order_id % 330 = 1 shop")
 	b.waitUntil(`/returned_items\s+426/.test(document.querySelector("#log").innerText)`)
 }
 
@@ -101,7 +101,7 @@ func (b *browserPage) followQueryStep() {
 	b.openNextStep("Query")
 	b.typeCommandOfStep()
 	b.expectText(b.waitForMessage("3 rows from customers"), "Ben Baker")
-	b.typeCommand("/db query SELECT email FROM customers LIMIT 3 orders")
+	b.typeCommand("/db query SELECT email FROM customers LIMIT 3 shop")
 	b.waitForMessage("customers.email is hidden")
 }
 
@@ -136,7 +136,7 @@ func TestPageLeadsOnAfterApprovedMistakeInBrowser(t *testing.T) {
 	page.waitForMessage("DROP COLUMN stock")
 
 	const request = "Request #1 · pending"
-	page.typeCommand("/db migrate up orders")
+	page.typeCommand("/db migrate up shop")
 	card := page.waitForMessage(request)
 	page.waitUntil(`!` + findMessageJS(request) + `.innerText.includes("is trying it")`)
 	page.expectEvidenceOfMistake(card)
@@ -145,7 +145,7 @@ func TestPageLeadsOnAfterApprovedMistakeInBrowser(t *testing.T) {
 
 	page.openNextStep("Migration")
 	page.approveLossAsLee("Request #1")
-	const undo = "/db migrate down 1 orders"
+	const undo = "/db migrate down 1 shop"
 	page.pressAction(undo)
 	page.typeCommand(undo)
 	page.expectText(page.waitForMessage("Request #2 · pending"), "old values to 600 rows of products")
@@ -205,7 +205,7 @@ func (b *browserPage) approveLossAsLee(request string) {
 	b.switchPersonInGuide(leeID)
 	b.pressInMessage(request+" · pending", "Approve")
 	b.click(".modal-form input")
-	b.typeKeys("orders")
+	b.typeKeys("shop")
 	b.click(`[data-testid="modal-submit"]`)
 	b.waitForMessage(request + " · succeeded")
 	b.switchPersonInGuide(anaID)

@@ -72,7 +72,7 @@ func (d *demoShop) replaceMistakeWithGiftNotes(ctx context.Context) (outcome str
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), mergeTimeout)
 	defer cancel()
 
-	if err := d.runSession(ctx, clientSession{"demo", "orders", checkMistakeHasNotRun}); err != nil {
+	if err := d.runSession(ctx, clientSession{"demo", "shop", checkMistakeHasNotRun}); err != nil {
 		return "", err
 	}
 	if err := d.revertMistake(ctx); err != nil {
@@ -87,7 +87,7 @@ func checkMistakeHasNotRun(ctx context.Context, conn *pgx.Conn) error {
 	var hasRun bool
 	err := conn.QueryRow(ctx, sql, "in_stock").Scan(&hasRun)
 	if hasRun {
-		return errors.New("the mistake has run. To undo it first, type /db migrate down 1 orders")
+		return errors.New("the mistake has run. To undo it first, type /db migrate down 1 shop")
 	}
 	return err
 }

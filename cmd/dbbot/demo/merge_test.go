@@ -125,7 +125,7 @@ func TestGuideOffersNoMergeWithoutGit(t *testing.T) {
 	t.Parallel()
 	steps := new(demoShop).listMigrationSteps()
 
-	if len(steps) != 1 || steps[0].Action != nil || !strings.Contains(steps[0].Text, "/db migrate up orders") {
+	if len(steps) != 1 || steps[0].Action != nil || !strings.Contains(steps[0].Text, "/db migrate up shop") {
 		t.Errorf("steps = %+v, want a typed migration instead of merges", steps)
 	}
 }

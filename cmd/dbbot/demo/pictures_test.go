@@ -30,7 +30,7 @@ func TestDemoShowsRestoreAlarmAndHeldReleaseInBrowser(t *testing.T) {
 	lee.saveMessagePicture(restored, "../docs/pictures/restore.png")
 
 	runPrintedCommand(t, log, "release a bug")
-	const alarm = "The application on orders fails"
+	const alarm = "The application on shop fails"
 	lee.expectText(lee.waitForMessage(alarm), "Roll back to", "Acknowledge")
 	lee.saveMessagePicture(alarm, "../docs/pictures/alarm.png")
 
@@ -42,7 +42,7 @@ func TestDemoShowsRestoreAlarmAndHeldReleaseInBrowser(t *testing.T) {
 	lee.typeKeys("Not before the sale")
 	lee.click(`[data-testid="modal-submit"]`)
 
-	const held = "release waits for orders"
+	const held = "release waits for shop"
 	lee.expectText(lee.waitForMessage(held), "Gift notes", "rejected", "Request it")
 	lee.saveMessagePicture(held, "../docs/pictures/held-release.png")
 

@@ -14,13 +14,13 @@ var hiddenColumn = query.Pattern{Schema: "*", Table: "customers", Column: "email
 // It must run before the databases are copied or backed up, so that queries still work after a restore.
 func (d *demoShop) allowQueries(ctx context.Context) error {
 	err := d.exec(ctx, "postgres",
-		query.CreateRoleSQL(d.queryRole.name, "orders"), // every role may connect to reporting
+		query.CreateRoleSQL(d.queryRole.name, "shop"), // every role may connect to reporting
 		fmt.Sprintf("ALTER ROLE %s PASSWORD '%s'", d.queryRole.name, d.queryRole.password))
 	if err != nil {
 		return err
 	}
 
-	for _, name := range []string{"orders", "reporting"} {
+	for _, name := range []string{"shop", "reporting"} {
 		queries := query.NewService([]query.Database{{
 			Name: name, URL: d.databaseURL(d.queryRole, name), OwnerURL: d.databaseURL(d.ownerRole, name),
 			Hide: []query.Pattern{hiddenColumn},

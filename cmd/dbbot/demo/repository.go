@@ -54,7 +54,7 @@ var (
 // migrations are a plain folder.
 func (d *Demo) createRepository(ctx context.Context, s *demoShop) error {
 	if _, err := exec.LookPath("git"); err != nil {
-		d.printProgress("git is not installed, so you cannot merge. To try a migration, type /db migrate up orders")
+		d.printProgress("git is not installed, so you cannot merge. To try a migration, type /db migrate up shop")
 		return nil
 	}
 

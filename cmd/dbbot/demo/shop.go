@@ -64,9 +64,12 @@ type databaseRole struct{ name, password string }
 // pg_stat_statements is not installed, the cluster starts without it.
 func startEmptyShopServer(ctx context.Context) (*demoShop, error) {
 	s := &demoShop{
-		log: &sizeLimitedServerLog{}, hasStatStatements: true,
-		ownerRole: databaseRole{"shop", rand.Text()}, readerRole: databaseRole{"dbbot", rand.Text()}, backupRole: databaseRole{"keeper", rand.Text()},
-		queryRole: databaseRole{"dbbot_query", rand.Text()},
+		log:               &sizeLimitedServerLog{},
+		hasStatStatements: true,
+		ownerRole:         databaseRole{"app", rand.Text()},
+		readerRole:        databaseRole{"dbbot", rand.Text()},
+		backupRole:        databaseRole{"keeper", rand.Text()},
+		queryRole:         databaseRole{"dbbot_query", rand.Text()},
 	}
 	settings := map[string]string{
 		"shared_preload_libraries": "pg_stat_statements",
@@ -93,7 +96,7 @@ func (d *demoShop) databaseURL(r databaseRole, database string) ops.Secret {
 }
 
 // createSampleData creates the databases with their rows, and returns the number of rows of each.
-func (d *demoShop) createSampleData(ctx context.Context) (orders, reporting int, err error) {
+func (d *demoShop) createSampleData(ctx context.Context) (shop, reporting int, err error) {
 	for _, step := range []struct {
 		name string
 		run  func() error
@@ -107,7 +110,7 @@ func (d *demoShop) createSampleData(ctx context.Context) (orders, reporting int,
 			}
 			return d.applyInitialMigrations(ctx)
 		}},
-		{"filling orders", func() (err error) { orders, err = d.insertSampleRows(ctx, "orders"); return err }},
+		{"filling shop", func() (err error) { shop, err = d.insertSampleRows(ctx, "shop"); return err }},
 		{"filling reporting", func() (err error) { reporting, err = d.insertSampleRows(ctx, "reporting"); return err }},
 		{"letting dbbot read the log", func() error { return d.grantLogAccess(ctx) }},
 		{"allowing queries", func() error { return d.allowQueries(ctx) }},
@@ -116,7 +119,7 @@ func (d *demoShop) createSampleData(ctx context.Context) (orders, reporting int,
 			return 0, 0, fmt.Errorf("%s: %w", step.name, err)
 		}
 	}
-	return orders, reporting, d.resetStatistics(ctx)
+	return shop, reporting, d.resetStatistics(ctx)
 }
 
 // resetStatistics removes the sample data's preparation from the statistics, so that they only show the workload.
@@ -125,7 +128,7 @@ func (d *demoShop) resetStatistics(ctx context.Context) error {
 	if d.hasStatStatements {
 		statements = append(statements, "SELECT pg_stat_statements_reset()")
 	}
-	return errors.Join(d.exec(ctx, "orders", statements...), d.exec(ctx, "reporting", "SELECT pg_stat_reset()"))
+	return errors.Join(d.exec(ctx, "shop", statements...), d.exec(ctx, "reporting", "SELECT pg_stat_reset()"))
 }
 
 // createRolesAndDatabases does not quote the passwords, because they consist of letters and digits.
@@ -134,7 +137,7 @@ func (d *demoShop) createRolesAndDatabases(ctx context.Context) error {
 		fmt.Sprintf("CREATE ROLE %s LOGIN PASSWORD '%s'", d.ownerRole.name, d.ownerRole.password),
 		fmt.Sprintf("CREATE ROLE %s LOGIN PASSWORD '%s' IN ROLE pg_monitor", d.readerRole.name, d.readerRole.password),
 		fmt.Sprintf("CREATE ROLE %s LOGIN PASSWORD '%s' IN ROLE pg_read_all_data", d.backupRole.name, d.backupRole.password),
-		"CREATE DATABASE orders OWNER " + d.ownerRole.name,
+		"CREATE DATABASE shop OWNER " + d.ownerRole.name,
 		"CREATE DATABASE reporting OWNER " + d.ownerRole.name,
 		"CREATE DATABASE dbbot OWNER " + d.readerRole.name,
 	}
@@ -145,7 +148,7 @@ func (d *demoShop) createRolesAndDatabases(ctx context.Context) error {
 		return nil
 	}
 	return errors.Join(
-		d.exec(ctx, "orders", "CREATE EXTENSION pg_stat_statements"),
+		d.exec(ctx, "shop", "CREATE EXTENSION pg_stat_statements"),
 		d.exec(ctx, "reporting", "CREATE EXTENSION pg_stat_statements"))
 }
 
@@ -169,7 +172,7 @@ func (d *demoShop) applyFirstWithGolangMigrate() error {
 	if err != nil {
 		return err
 	}
-	url := strings.Replace(d.databaseURL(d.ownerRole, "orders").Reveal(), "postgres://", "pgx5://", 1)
+	url := strings.Replace(d.databaseURL(d.ownerRole, "shop").Reveal(), "postgres://", "pgx5://", 1)
 	m, err := gomigrate.NewWithSourceInstance("embedded", source, url)
 	if err != nil {
 		return err
@@ -232,7 +235,7 @@ func (d *demoShop) applyInitialMigrations(ctx context.Context) error {
 
 	const firstRequest = 1
 	c, err := apply.Open(ctx, apply.Options{
-		Alias: "orders", URL: d.databaseURL(d.ownerRole, "orders"), Tool: d.tool,
+		Alias: "shop", URL: d.databaseURL(d.ownerRole, "shop"), Tool: d.tool,
 		Request: firstRequest, RequestedAt: time.Now().Add(-lastMigrationAge),
 	})
 	if err != nil {
@@ -256,7 +259,7 @@ func (d *demoShop) applyInitialMigrations(ctx context.Context) error {
 		return err
 	}
 	const backdateSQL = "UPDATE dbbot_migrations.steps SET started = started - interval '%[1]d s', finished = finished - interval '%[1]d s'"
-	return d.exec(ctx, "orders", fmt.Sprintf(backdateSQL, int(lastMigrationAge.Seconds())))
+	return d.exec(ctx, "shop", fmt.Sprintf(backdateSQL, int(lastMigrationAge.Seconds())))
 }
 
 // sizeLimitedServerLog writes the log of the demo's server to a file, once openFile has created the file.
@@ -313,7 +316,7 @@ func (d *demoShop) grantLogAccess(ctx context.Context) error {
 			FROM regexp_split_to_table(pg_read_file('PATH', greatest((pg_stat_file('PATH')).size - 1000000, 0), 1000000), '\n') line,
 				regexp_match(line, '^(\d{4}-\d\d-\d\d [\d:.]+ UTC) \[\d+\] (\S+) \[([^]]*)\] (LOG|WARNING|ERROR|FATAL|PANIC):  (.*)$') found
 			WHERE found[2] = current_database() AND found[3] <> 'dbbot' $$`, "PATH", path)
-	for _, database := range []string{"orders", "reporting"} {
+	for _, database := range []string{"shop", "reporting"} {
 		err := d.exec(ctx, database,
 			"CREATE SCHEMA dbbot_log AUTHORIZATION "+d.ownerRole.name,
 			createFunctionSQL,

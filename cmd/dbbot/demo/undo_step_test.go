@@ -28,10 +28,10 @@ func (b *browserPage) followUndoStep(log *programtest.LockedBuffer) {
 	b.expectText(b.waitForMessage(undo+" · pending"), "old values to 54 rows of products")
 	b.approveLossAsLee(undo)
 
-	b.typeCommand("/db query SELECT count(*) AS priced FROM products WHERE price >= 4 orders")
+	b.typeCommand("/db query SELECT count(*) AS priced FROM products WHERE price >= 4 shop")
 	b.waitUntil(`/priced\s+600/.test(document.querySelector("#log").innerText)`)
 
-	b.typeCommand("/db migrate status orders")
+	b.typeCommand("/db migrate status shop")
 	b.expectText(b.waitForMessage("with request #9"), "Revert its commit")
 	runPrintedCommand(b.T, log, "revert the prices")
 	if evaluate[bool](b, `!!`+findMessageJS("Live code lacks a migration")) {

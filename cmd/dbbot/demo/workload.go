@@ -33,16 +33,16 @@ type clientSession struct {
 
 func (d *demoShop) clientSessions() []clientSession {
 	return []clientSession{
-		{"storefront", "orders", repeatWork(queryCustomerOrders)},
-		{"storefront", "orders", repeatWork(queryCustomerOrders)},
-		{"storefront", "orders", stayIdle},
-		{"storefront", "orders", stayIdle},
-		{"checkout", "orders", repeatWork(simulatePurchase)},
-		{"checkout", "orders", repeatWork(simulatePurchase)},
-		{"support-console", "orders", leaveCustomerLocked},
-		{"support-console", "orders", d.leaveOrderLocked},
-		{"warehouse", "orders", simulateLockWait},
-		{"weekly-report", "orders", repeatWork(simulateSlowReport)},
+		{"storefront", "shop", repeatWork(queryCustomerOrders)},
+		{"storefront", "shop", repeatWork(queryCustomerOrders)},
+		{"storefront", "shop", stayIdle},
+		{"storefront", "shop", stayIdle},
+		{"checkout", "shop", repeatWork(simulatePurchase)},
+		{"checkout", "shop", repeatWork(simulatePurchase)},
+		{"support-console", "shop", leaveCustomerLocked},
+		{"support-console", "shop", d.leaveOrderLocked},
+		{"warehouse", "shop", simulateLockWait},
+		{"weekly-report", "shop", repeatWork(simulateSlowReport)},
 		{"dashboard", "reporting", repeatWork(querySalesChart)},
 		{"dashboard", "reporting", stayIdle},
 	}

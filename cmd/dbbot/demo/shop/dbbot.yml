@@ -19,16 +19,16 @@ policy:                       # as dbbot init writes it, with queries turned on
     run: [rows, upkeep, rights, schema]
     query: {allow: [engineers, leads]}
 databases:
-  - name: orders
+  - name: shop
     environment: production
-    url: ${ORDERS_URL}
-    migrate_url: ${ORDERS_OWNER_URL}
-    backup_url: ${ORDERS_KEEPER_URL}
-    restore_url: ${ORDERS_ADMIN_URL}    # only a superuser can restore the extension, and the function that reads the log
-    query_url: ${ORDERS_QUERY_URL}
+    url: ${SHOP_URL}
+    migrate_url: ${SHOP_OWNER_URL}
+    backup_url: ${SHOP_KEEPER_URL}
+    restore_url: ${SHOP_ADMIN_URL}      # only a superuser can restore the extension, and the function that reads the log
+    query_url: ${SHOP_QUERY_URL}
     hide: ["${HIDDEN_COLUMN}"]
     channel: C0ORDERS
-    provider: "${ORDERS_PROVIDER}"
+    provider: "${SHOP_PROVIDER}"
     migrations: {tool: golang-migrate, dir: migrations, rehearse: rows, rehearsal_url: "${REHEARSAL_URL}", git: {url: "${REPOSITORY}"}}
     backup:
       store: file://${BACKUPS}
@@ -45,7 +45,7 @@ databases:
     query_url: ${REPORTING_QUERY_URL}
     provider: "${REPORTING_PROVIDER}"
 apps:
-  - {name: web, database: orders, release: after migrations, env: [DATABASE_URL, CHECKOUT_URL], sentry: shop-web, vercel: {project: shop-web, team: team_shop}}
+  - {name: web, database: shop, release: after migrations, env: [DATABASE_URL, CHECKOUT_URL], sentry: shop-web, vercel: {project: shop-web, team: team_shop}}
 platform:
   vercel: {api: "${VERCEL_API}"}
   sentry: {organization: shop, url: "${SENTRY_URL}"}

@@ -1,7 +1,7 @@
 -- The demo's sample data, and nothing that ever happened: two months of a shop that is busiest at this hour of every day, grows
 -- a little, and whose server was away for twenty minutes this night. It ends where the real looks begin.
 WITH shop AS MATERIALIZED (
-    SELECT * FROM (VALUES ('orders', 1, 34e6), ('reporting', 0.1, 8e6)) of (database, load, bytes)
+    SELECT * FROM (VALUES ('shop', 1, 34e6), ('reporting', 0.1, 8e6)) of (database, load, bytes)
 )
 INSERT INTO dbbot.samples (database, step, at, looks, up, connections, usable, active, idle_in_transaction, blocked, size,
     seconds, transactions, rollbacks, hit, read, spent, deadlocks, temp_bytes)

@@ -37,7 +37,7 @@ func newJobAgent(t *testing.T) *jobAgent {
 	if err != nil {
 		t.Fatal(err)
 	}
-	superuser.Path = "/orders"
+	superuser.Path = "/shop"
 	return &jobAgent{seriesAgent{Conversation: c, session: session}, superuser.String()}
 }
 
@@ -57,7 +57,7 @@ func (j *jobAgent) read(command string, wanted ...string) string {
 	return j.expectText("read", map[string]any{"command": command}, wanted...)
 }
 
-// change requests a change of orders, expects a text in its plan, and waits until it has succeeded.
+// change requests a change of shop, expects a text in its plan, and waits until it has succeeded.
 func (j *jobAgent) change(arguments map[string]any, wantInPlan string) {
 	j.T.Helper()
 	j.expectSuccess(j.startChange(arguments, wantInPlan))
@@ -82,7 +82,7 @@ func (j *jobAgent) expectSuccess(request int) {
 	j.expectOutcome(request, fmt.Sprintf("Request %d: succeeded.", request))
 }
 
-func inOrders(sql string) map[string]any { return map[string]any{"sql": sql, "database": "orders"} }
+func inShop(sql string) map[string]any { return map[string]any{"sql": sql, "database": "shop"} }
 
 // expectRows compares the exact values of a query, as JSON.
 func (j *jobAgent) expectRows(arguments map[string]any, want string) {
@@ -106,7 +106,7 @@ func (j *jobAgent) endBlockingSession() {
 	isBlocked := func() bool { return clustertest.QueryText(j.T, j.World.Shop.URL, blockedSQL) != "0" }
 	clustertest.WaitUntil(j.T, "the warehouse waits for a lock", isBlocked)
 
-	locks := j.read("locks orders")
+	locks := j.read("locks shop")
 	found := regexp.MustCompile(`: (terminate .*) \(needs approval\)`).FindStringSubmatch(locks)
 	if found == nil {
 		j.T.Fatalf("got %s, want a command that ends the session", locks)
@@ -129,16 +129,16 @@ func TestAgentCompletesTwelveOrdinaryJobsInDemoWithoutDatabaseURL(t *testing.T) 
 	j := newJobAgent(t)
 
 	// See one customer, and count orders by status.
-	j.expectRows(inOrders("SELECT id, name, NULL FROM customers WHERE id = 17"), `[["17","Ben Eriksen",null]]`)
-	j.expectText("query", inOrders("SELECT email FROM customers"), "customers.email is hidden")
-	j.expectRows(inOrders("SELECT status, count(*) FROM orders WHERE id BETWEEN 60101 AND 60170 GROUP BY 1 ORDER BY 1"),
+	j.expectRows(inShop("SELECT id, name, NULL FROM customers WHERE id = 17"), `[["17","Ben Eriksen",null]]`)
+	j.expectText("query", inShop("SELECT email FROM customers"), "customers.email is hidden")
+	j.expectRows(inShop("SELECT status, count(*) FROM orders WHERE id BETWEEN 60101 AND 60170 GROUP BY 1 ORDER BY 1"),
 		`[["packed","10"],["paid","10"],["returned","10"],["sent","40"]]`)
 	j.expectRows(map[string]any{"sql": "SELECT count(DISTINCT country) FROM daily_sales", "database": "reporting"}, `[["7"]]`)
 
 	// Check the backup, the connections and the disk. Find and end a blocker.
-	j.read("backup list orders", "1 backup")
-	j.read("connections orders", "Connections")
-	j.read("sizes orders", "order_items")
+	j.read("backup list shop", "1 backup")
+	j.read("connections shop", "Connections")
+	j.read("sizes shop", "order_items")
 	j.endBlockingSession()
 
 	// The demo's shop has no enum, no policy and no test customer, so the team adds them.
@@ -149,20 +149,22 @@ func TestAgentCompletesTwelveOrdinaryJobsInDemoWithoutDatabaseURL(t *testing.T) 
 		"ALTER TABLE carts ENABLE ROW LEVEL SECURITY", "CREATE POLICY own_carts ON carts USING (customer_id = 7)")
 
 	// Read the columns and write a migration. Read a policy. Check the migration of a branch.
-	j.read("tables customers orders", "AS ENUM ('basic', 'gold')", "ON DELETE SET NULL")
-	j.expectText("ask", map[string]any{"sql": "ALTER TABLE customers ADD phone text", "database": "orders", "reason": "tests"},
+	j.read("tables customers shop", "AS ENUM ('basic', 'gold')", "ON DELETE SET NULL")
+	j.expectText("ask",
+		map[string]any{"sql": "ALTER TABLE customers ADD phone text", "database": "shop", "reason": "tests"},
 		".up.sql", "ADD phone text;")
-	j.read("tables carts orders", "USING (customer_id = 7)")
-	j.read("migrate plan orders from orders-by-day", "orders_placed_at", "CONCURRENTLY")
+	j.read("tables carts shop", "USING (customer_id = 7)")
+	j.read("migrate plan shop from orders-by-day", "orders_placed_at", "CONCURRENTLY")
 
 	// Find out why a page is slow, and add an index.
 	const slowSQL = "SELECT * FROM orders WHERE placed_at > now()"
 	// On a busy machine, the demo's long report has ended by now, and would outweigh all other statements.
 	clustertest.Exec(t, j.superuserURL, "SELECT pg_stat_statements_reset()")
 	j.RepeatInShop("50", slowSQL)
-	j.read("slow orders", "FROM orders WHERE placed_at")
-	j.expectText("read", map[string]any{"command": "explain", "sql": slowSQL, "database": "orders"}, "Seq Scan", "placed_at")
-	request := j.startChange(inOrders("CREATE INDEX CONCURRENTLY ON orders (placed_at)"), "CREATE INDEX")
+	j.read("slow shop", "FROM orders WHERE placed_at")
+	j.expectText("read", map[string]any{"command": "explain", "sql": slowSQL, "database": "shop"},
+		"Seq Scan", "placed_at")
+	request := j.startChange(inShop("CREATE INDEX CONCURRENTLY ON orders (placed_at)"), "CREATE INDEX")
 	clustertest.WaitUntil(t, "the index is valid", func() bool {
 		clustertest.Exec(t, j.World.Shop.URL, cancelReportSQL)
 		return clustertest.QueryText(t, j.World.Shop.URL, countNewIndexesSQL) == "1"
@@ -170,9 +172,9 @@ func TestAgentCompletesTwelveOrdinaryJobsInDemoWithoutDatabaseURL(t *testing.T) 
 	j.expectSuccess(request)
 
 	// Fix 30 rows, and delete a test customer.
-	j.change(inOrders("UPDATE orders SET status = 'on hold' WHERE id BETWEEN 60101 AND 60130"), "30 rows")
-	j.expectRows(inOrders("SELECT count(*) FROM orders WHERE status = 'on hold'"), `[["30"]]`)
-	j.expectRows(inOrders("SELECT id FROM customers WHERE name = 'Test “Tom”'"), `[["20001"]]`)
-	j.change(inOrders("DELETE FROM customers WHERE id = 20001"), "1 row")
-	j.expectRows(inOrders("SELECT count(*) FROM customers"), `[["20000"]]`)
+	j.change(inShop("UPDATE orders SET status = 'on hold' WHERE id BETWEEN 60101 AND 60130"), "30 rows")
+	j.expectRows(inShop("SELECT count(*) FROM orders WHERE status = 'on hold'"), `[["30"]]`)
+	j.expectRows(inShop("SELECT id FROM customers WHERE name = 'Test “Tom”'"), `[["20001"]]`)
+	j.change(inShop("DELETE FROM customers WHERE id = 20001"), "1 row")
+	j.expectRows(inShop("SELECT count(*) FROM customers"), `[["20000"]]`)
 }

@@ -23,7 +23,9 @@ func TestDemoShowsCommentsOnPullRequests(t *testing.T) {
 
 	page, _ := io.ReadAll(response.Body)
 	t.Log(string(page))
-	for _, want := range []string{"Add column orders.gift_note</h3>", "would do on orders (production)", "/db migrate plan orders from #2"} {
+	for _, want := range []string{
+		"Add column orders.gift_note</h3>", "would do on shop (production)", "/db migrate plan shop from #2",
+	} {
 		if !strings.Contains(string(page), want) {
 			t.Errorf("want %q on the page", want)
 		}

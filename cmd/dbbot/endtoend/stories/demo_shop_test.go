@@ -21,19 +21,19 @@ func expectShopProblems(t *testing.T, s demo.Addresses) {
 	expectReaderCannotWrite(t, s)
 	expectReadableLog(t, s)
 	expectInitialMigrations(t, s)
-	conn, err := pgx.Connect(t.Context(), s.OrdersReader.Reveal())
+	conn, err := pgx.Connect(t.Context(), s.ShopReader.Reveal())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer connect.Close(conn)
 	for what, sql := range map[string]string{
 		"rows":                `SELECT sum(reltuples) > 200000 FROM pg_class WHERE relkind = 'r'`,
-		"many connections":    `SELECT count(*) >= 9 FROM pg_stat_activity WHERE usename = 'shop'`,
+		"many connections":    `SELECT count(*) >= 9 FROM pg_stat_activity WHERE usename = 'app'`,
 		"idle in transaction": `SELECT count(*) = 1 FROM pg_stat_activity WHERE state = 'idle in transaction' AND application_name = 'support-console'`,
 		"one blocked":         `SELECT count(*) = 1 FROM pg_stat_activity WHERE application_name = 'warehouse' AND cardinality(pg_blocking_pids(pid)) = 1`,
 		"slow query":          `SELECT count(*) = 1 FROM pg_stat_activity WHERE state = 'active' AND application_name = 'weekly-report' AND query LIKE '%pg_sleep%'`,
 		"statements counted":  `SELECT count(*) > 0 FROM pg_extension WHERE extname = 'pg_stat_statements'`,
-		"traffic":             `SELECT xact_commit > 100 FROM pg_stat_database WHERE datname = 'orders'`,
+		"traffic":             `SELECT xact_commit > 100 FROM pg_stat_database WHERE datname = 'shop'`,
 	} {
 		worldtest.WaitForSQLCondition(t, conn, what, sql)
 	}
@@ -59,7 +59,7 @@ func expectShopProblems(t *testing.T, s demo.Addresses) {
 
 func expectReaderCannotWrite(t *testing.T, s demo.Addresses) {
 	t.Helper()
-	conn, err := pgx.Connect(t.Context(), s.OrdersReader.Reveal())
+	conn, err := pgx.Connect(t.Context(), s.ShopReader.Reveal())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,7 +74,7 @@ func expectReaderCannotWrite(t *testing.T, s demo.Addresses) {
 // expectReadableLog checks that /db logs finds the errors of the failing checkout, although the demo's log is not in JSON.
 func expectReadableLog(t *testing.T, s demo.Addresses) {
 	t.Helper()
-	database := postgres.Database{Target: ops.Target{Database: "orders"}, URL: s.OrdersReader}
+	database := postgres.Database{Target: ops.Target{Database: "shop"}, URL: s.ShopReader}
 	reader, err := postgres.NewReader([]postgres.Database{database}, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
@@ -83,7 +83,7 @@ func expectReadableLog(t *testing.T, s demo.Addresses) {
 
 	var lines postgres.Reading[[]postgres.ServerLogLine]
 	hasLines := func() bool {
-		_, lines = postgres.QueryFile[[]postgres.ServerLogLine](t.Context(), reader, "orders", "server_log")
+		_, lines = postgres.QueryFile[[]postgres.ServerLogLine](t.Context(), reader, "shop", "server_log")
 		return len(lines.Value) > 0
 	}
 	if !clustertest.Poll(t.Context(), programtest.WaitTimeout, hasLines) {
@@ -95,7 +95,7 @@ func expectInitialMigrations(t *testing.T, s demo.Addresses) {
 	t.Helper()
 	var version int
 	var dirty bool
-	conn, err := pgx.Connect(t.Context(), s.OrdersOwner.Reveal())
+	conn, err := pgx.Connect(t.Context(), s.ShopOwner.Reveal())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -102,7 +102,7 @@ func joinDemo(t *testing.T, addresses demo.Addresses, log *programtest.LockedBuf
 		Log:   log,
 		State: addresses.State.Reveal(),
 		Shop: programtest.Shop{
-			URL:        addresses.OrdersOwner.Reveal(),
+			URL:        addresses.ShopOwner.Reveal(),
 			Repository: addresses.Repository,
 			Dir:        addresses.Repository + "/migrations",
 		},
