@@ -48,11 +48,26 @@ const isPooledSQL = "a.application_name = 'Supavisor' AND a.state = 'idle'"
 
 // FindOrphaned returns the databases that match condition, which is SQL for the row d of pg_database, and whose lock nobody holds.
 func FindOrphaned(ctx context.Context, conn *pgx.Conn, condition string) ([]OrphanedDatabase, error) {
+	candidates, err := listUnlocked(ctx, conn, condition)
+	if err != nil || len(candidates) == 0 {
+		return nil, err
+	}
+
+	// A statement sees the databases as they were at its start, but the locks as they are later. An owner may have
+	// finished in between. Only a second statement sees what it has left behind.
+	remaining, err := listUnlocked(ctx, conn, condition)
+	return slices.DeleteFunc(remaining, func(database OrphanedDatabase) bool {
+		return !slices.ContainsFunc(candidates, func(c OrphanedDatabase) bool { return c.Name == database.Name })
+	}), err
+}
+
+func listUnlocked(ctx context.Context, conn *pgx.Conn, condition string) ([]OrphanedDatabase, error) {
 	rows, _ := conn.Query(ctx, BuildOrphanedSQL(condition)) // CollectRows has the error
 	return pgx.CollectRows(rows, pgx.RowToStructByPos[OrphanedDatabase])
 }
 
 // BuildOrphanedSQL returns the query of FindOrphaned, for a batch. Its columns are the fields of OrphanedDatabase.
+// Its result can have a database that its owner has just dropped.
 func BuildOrphanedSQL(condition string) string {
 	return `SELECT datname::text, coalesce(shobj_description(d.oid, 'pg_database'), ''),
 		(SELECT count(*)::int FROM pg_stat_activity a WHERE a.datid = d.oid AND (` + isPooledSQL + `) IS NOT TRUE)
