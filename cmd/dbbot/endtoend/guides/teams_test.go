@@ -56,7 +56,7 @@ func TestTeamWithFileFromManualBacksUpAndMigrates(t *testing.T) {
 		"INSERT INTO schema_migrations VALUES (1, false)")
 
 	example := programtest.YAMLBlock.FindStringSubmatch(readPage(t, "running.md"))[2]
-	ownValues := strings.NewReplacer("name: orders", "name: shop",
+	ownValues := strings.NewReplacer(
 		"https://github.com/acme/shop.git", team.repositoryURL, "/var/backups/dbbot", t.TempDir())
 	programtest.WriteFile(t, team.world.File, ownValues.Replace(example))
 	team.world.Env = map[string]string{

@@ -66,6 +66,7 @@ func (w *World) FollowReleasesPage(t *testing.T, databases programtest.Databases
 		t.Fatal("the page has no configuration any more")
 	}
 	_, typed, _ := strings.Cut(strings.ReplaceAll(page[2], "https://github.com", github), "\ndatabases:")
+	typed = strings.ReplaceAll(typed, ": shop", ": orders") // the database's name in the conversations
 	typed = strings.NewReplacer(replacements...).Replace("databases:" + typed)
 	w.File = configtest.WriteFile(t, databasesSectionPattern.ReplaceAllLiteralString(string(around), typed+"platform:"))
 
