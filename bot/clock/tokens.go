@@ -8,7 +8,6 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/platform/rest"
 	"github.com/dbbot/dbbot/ops/platform/token"
 	"github.com/dbbot/dbbot/ops/problem"
 )
@@ -55,6 +54,6 @@ func (t *tick) announceExpiryOnce(ctx context.Context, state token.State) error 
 	}
 
 	view := answer.NewShort(ops.Warning, state.WarnOfExpiry())
-	view.Lead = answer.PlainText(rest.AdviseNewToken(state.Variable))
+	view.Lead = answer.PlainText(state.AdviseReplacement())
 	return t.postOrUpdateNotice(ctx, t.state, target, key, *view, audit.TokenExpiryAnnounced)
 }

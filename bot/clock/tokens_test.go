@@ -22,9 +22,10 @@ func (s *schedulerFixture) runTokenTaskAfter(t *testing.T, later time.Duration) 
 func TestEachExpiryOfTokenIsAnnouncedOnceAWeekBefore(t *testing.T) {
 	const day = 24 * time.Hour
 	s := newSchedulerFixture(t)
-	state := token.State{Service: "GitHub", Variable: "GIT_TOKEN", Loss: token.LosesReleases}
+	source := token.Source{Variable: "GIT_TOKEN", IsAskedByInit: true}
+	state := token.State{Service: "GitHub", Source: source, Loss: token.LosesReleases}
 	s.ReadTokens = func(context.Context) []token.State {
-		return []token.State{{Service: "Vercel", Variable: "VERCEL_TOKEN", Err: ops.ErrUnavailable}, state}
+		return []token.State{{Service: "Vercel", Err: ops.ErrUnavailable}, state}
 	}
 
 	for _, step := range []struct {
@@ -52,7 +53,7 @@ func TestExpiryGoesToChannelOfDatabaseWithoutDefaultChannel(t *testing.T) {
 	s := newSchedulerFixture(t)
 	s.ChannelOf = func(database string) string { return map[string]string{"orders": "C0ORDERS"}[database] }
 	s.ReadTokens = func(context.Context) []token.State {
-		return []token.State{{Variable: "GIT_TOKEN", Database: "orders", ExpiresAt: testStart.Add(time.Hour)}}
+		return []token.State{{Database: "orders", ExpiresAt: testStart.Add(time.Hour)}}
 	}
 
 	if got := s.runTokenTaskAfter(t, 0); !strings.HasPrefix(got, "C0ORDERS: ") {

@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/platform/token"
 
 	slackgo "github.com/slack-go/slack"
 )
@@ -23,16 +24,23 @@ type codeExplanation struct {
 	isFatal bool // no retry can fix it
 }
 
-const reinstallHint = "Reinstall the app (api.slack.com/apps, Install App) and set the new token."
+// newTokenPlaceholder stands in a hint for the advice about the token that the method uses.
+const newTokenPlaceholder = "{new token}"
+
+const copyTokenHint = newTokenPlaceholder + " Copy it from api.slack.com/apps. The old one may belong to another app."
+
+const rotationHint = newTokenPlaceholder + " With token rotation, it expires again, so turn that off for this app."
+
+const reinstallHint = "Reinstall the app (api.slack.com/apps, Install App). " + newTokenPlaceholder
 
 // explanationsByCode has the codes that Slack documents for the methods used here, as far as an operator can do something about them.
 // slack-go treats only four of them as final and retries the others forever.
 var explanationsByCode = map[string]codeExplanation{
-	"invalid_auth":             {"Slack does not accept the token.", "Copy it again from api.slack.com/apps. It may belong to another app.", true},
+	"invalid_auth":             {"Slack does not accept the token.", copyTokenHint, true},
 	"not_authed":               {"Slack received no token.", "Set the tokens as `dbbot example` shows.", true},
 	"account_inactive":         {"The app was removed from the workspace, or its account was deactivated.", reinstallHint, true},
 	"token_revoked":            {"The token was revoked.", reinstallHint, true},
-	"token_expired":            {"The token has expired.", "Turn token rotation off for this app, or set a new token.", true},
+	"token_expired":            {"The token has expired.", rotationHint, true},
 	"not_allowed_token_type":   {"The token is of the wrong kind.", "SLACK_APP_TOKEN begins with xapp-, SLACK_BOT_TOKEN with xoxb-.", true},
 	"missing_scope":            {"The token lacks a scope.", "Add all scopes from manifest.yml to the app, then reinstall it.", true},
 	"no_permission":            {"The token does not allow this.", reinstallHint, true},
@@ -131,9 +139,18 @@ func explainErrorCode(method string, refused slackgo.SlackErrorResponse) error {
 	if refused.Err == "missing_scope" && refused.Needed != "" {
 		explanation.message = "The token lacks the scope " + ops.PrintableName(refused.Needed) + "."
 	}
+	explanation.hint = strings.Replace(explanation.hint, newTokenPlaceholder, adviseNewToken(method), 1)
 	return &slackError{code: refused.Err, isFatal: explanation.isFatal, userError: &ops.Error{
 		Message: explanation.message, Hint: explanation.hint, Cause: cause,
 	}}
+}
+
+func adviseNewToken(method string) string {
+	source := token.Source{Variable: "SLACK_BOT_TOKEN"}
+	if method == openConnectionMethod {
+		source.Variable = "SLACK_APP_TOKEN"
+	}
+	return source.AdviseReplacement()
 }
 
 // isFatal reports whether no retry can fix the error, so that Run must end.

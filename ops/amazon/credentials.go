@@ -20,6 +20,9 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
+// KeyVariables names the variables with an access key, for advice.
+const KeyVariables = "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
+
 const (
 	requestTimeout  = 30 * time.Second
 	roleSessionTTL  = time.Hour // Amazon's default; its library would ask for 15 minutes

@@ -71,7 +71,7 @@ func TestSupabaseQuotaIsWhereDiskBecomesReadOnly(t *testing.T) {
 
 	s.InjectFaults(emulator.InjectedFault{Method: http.MethodGet, Status: http.StatusForbidden})
 	_, err := project.ReadQuotas(t.Context())
-	if got := ops.ErrorMessageWithHint(err, ""); !strings.Contains(got, "infra_disk_config_read") {
+	if got := ops.ErrorMessageWithHint(err, ""); !strings.Contains(got, "“Disk Config”") {
 		t.Errorf("after a refusal: got %q, want the missing permission", got)
 	}
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/platform/rest"
 	"github.com/dbbot/dbbot/ops/platform/token"
 )
 
@@ -26,7 +25,7 @@ func reportToken(report checkReport, state token.State, now time.Time) {
 			f.Severity = ops.Warning
 		}
 	case state.ExpiresSoon(now):
-		report.addWarning(state.WarnOfExpiry(), rest.AdviseNewToken(state.Variable))
+		report.addWarning(state.WarnOfExpiry(), state.AdviseReplacement())
 	case !state.ExpiresAt.IsZero():
 		report.addOK(state.DescribeExpiry())
 	case state.Err != nil: // the checks of the repository and the project judge the error

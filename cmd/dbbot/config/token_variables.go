@@ -25,6 +25,12 @@ func (c Config) VercelTokenVariable(a App) string {
 	)
 }
 
+// PlatformTokenVariable returns the variable that the configuration names for the token of a service under platform.
+// It returns "" if the service's default applies.
+func (c Config) PlatformTokenVariable(service string) string {
+	return c.tokenVariables["platform."+service+".token"]
+}
+
 // findTokenVariables leaves out empty variables, because the default then applies.
 func (d *document) findTokenVariables() map[string]string {
 	variables := map[string]string{}

@@ -3,6 +3,7 @@ package initcmd
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"slices"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
@@ -10,6 +11,8 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
 	gitrepo "github.com/dbbot/dbbot/ops/migrate/git"
+	"github.com/dbbot/dbbot/ops/platform/rest"
+	"github.com/dbbot/dbbot/ops/platform/token"
 )
 
 // gitHubFeature is a setting under git that needs another permission of the token.
@@ -85,7 +88,8 @@ func (s *setupRun) turnOnGitHubFeature(
 ) error {
 	var typedToken ops.Secret
 	if repository.Token == "" {
-		question := "A GitHub token with " + feature.permission + " (Enter: later)"
+		question := adviseGitHubToken(repository.URL) +
+			"\nA GitHub token with " + feature.permission + " (Enter: later)"
 		typedToken = s.prompt.onlyAtTerminal().readSecret(question)
 		settings := repository.Config
 		settings.Token = typedToken
@@ -93,9 +97,14 @@ func (s *setupRun) turnOnGitHubFeature(
 	}
 
 	if err := feature.tryPermission(ctx, repository); err != nil {
+		hint := "Give the token the permission " + feature.permission + ", and try again."
+		if rest.RefusalStatus(err) == http.StatusUnauthorized {
+			hint = ops.ExplainError(err, "").Hint
+		}
 		return &ops.Error{
 			Message: feature.title + " stay off. " + ops.ErrorMessage(err, "GitHub did not answer."),
-			Hint:    "Give the token the permission " + feature.permission + ", and try again.", Cause: err,
+			Hint:    hint,
+			Cause:   err,
 		}
 	}
 	s.keepSecret(gitTokenVariable, typedToken)
@@ -107,4 +116,57 @@ func (s *setupRun) turnOnGitHubFeature(
 		}
 	}
 	return s.writeSettings("true", paths...)
+}
+
+const gitHubPermissionAdvice = `At GitHub, a token needs Contents: read. Releases also need Commit statuses:
+write, and comments Pull requests: write.`
+
+// gitHubRefusalCauses are from "Managing your personal access tokens" at docs.github.com.
+const gitHubRefusalCauses = `At GitHub, these are the usual causes:
+- The repository is not selected under Repository access.
+- The token's Resource owner is not the owner of the repository.
+- The token is pending: an owner of the organization must approve it.
+- The token has expired, or was not copied completely.`
+
+// adviseGitHubToken says how to create a token for the repository with this address.
+func adviseGitHubToken(address string) string {
+	return gitHubPermissionAdvice + "\n" + describeTokenForm(address)
+}
+
+// describeTokenForm has the link on a line of its own, so that terminals can open it.
+func describeTokenForm(address string) string {
+	const steps = `Select the repository under Repository access. An organization may have to
+approve the token before it works.`
+
+	link := gitrepo.Config{URL: address}.FormatNewTokenLink()
+	if link == "" {
+		return "A token lasts 30 days, unless you choose a longer time.\n" + steps
+	}
+	return "This link fills in the form, for a token that lasts a year:\n" + link + "\n" + steps
+}
+
+// adviseTokenAfterFailure is for a repository that dbbot could not read with these settings. It gives the instructions
+// only until the person has typed a token.
+func (s *setupRun) adviseTokenAfterFailure(settings gitrepo.Config) string {
+	switch settings.Token {
+	case "":
+		return adviseGitHubToken(settings.URL)
+	case s.readKnownSecret(gitTokenVariable):
+		return gitHubRefusalCauses + "\n" + adviseGitHubToken(settings.URL)
+	}
+	return gitHubRefusalCauses
+}
+
+// printCausesOfRefusal is for a token that the person has just typed. GitHub answers 404 if the token cannot see the
+// repository.
+func (s *setupRun) printCausesOfRefusal(state token.State) {
+	isRefused := state.IsRefused || rest.RefusalStatus(state.Err) == http.StatusNotFound
+	if state.Service == "GitHub" && isRefused {
+		fmt.Fprintln(s.process.Stderr, gitHubRefusalCauses)
+	}
+}
+
+// findRepositoryURL is for a database whose migrations are in a repository.
+func (s *setupRun) findRepositoryURL(database string) string {
+	return s.cfg.Database(database).Migrations.Git.URL
 }

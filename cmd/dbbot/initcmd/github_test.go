@@ -2,6 +2,7 @@ package initcmd
 
 import (
 	"fmt"
+	"io"
 	"net/http/httptest"
 	"path/filepath"
 	"strings"
@@ -54,6 +55,71 @@ func TestInitTurnsOnCommentsAndStatusesOnlyWithFlagAndPermission(t *testing.T) {
 			if isOn != c.wantsOn || s.lacksGitHubFeature(pullRequestComments) == c.wantsOn || len(api.Statuses()) > 0 {
 				t.Errorf("%+v: is on = %v after:\n%s", c, isOn, &screen)
 			}
+		}
+	}
+}
+
+func TestInitPrintsTheLinkForGitHubAndNamesCausesOfRefusal(t *testing.T) {
+	gitHub := httptest.NewServer(&emulator.GitHub{Token: "emulated-token", Repository: "acme/shop"})
+	t.Cleanup(gitHub.Close)
+	dir := t.TempDir()
+	programtest.WriteFile(t, filepath.Join(dir, "credentials", "GIT_TOKEN"), "expired-token")
+	programtest.WriteFile(t, filepath.Join(dir, "dbbot.yml"), fmt.Sprintf(`databases:
+  - name: shop
+    environment: production
+    url: postgres://127.0.0.1:1/shop
+    migrations: {tool: prisma, dir: db, git: {url: "https://github.com/acme/shop.git", github_api: %q}}
+`, gitHub.URL))
+
+	var screen strings.Builder
+	p := &terminal.Process{
+		Env:           configtest.NewEnvironment(nil),
+		Stdin:         strings.NewReader("wrong-token\nemulated-token\n"),
+		Stdout:        &screen,
+		Stderr:        &screen,
+		IsInteractive: true,
+	}
+	s, err := Command{Dir: dir}.begin(t.Context(), p)
+	testkit.FailOnError(t, err)
+	defer s.unlockFolder()
+	testkit.FailOnError(t, s.replaceEndingTokens(t.Context()))
+
+	for _, want := range []string{
+		"\nhttps://github.com/settings/personal-access-tokens/new?name=dbbot&target_name=acme&expires_in=365&",
+		"Select the repository",
+		"an owner of the organization must approve it",
+		"Stored the new token.",
+	} {
+		if strings.Count(screen.String(), want) != 1 {
+			t.Errorf("got\n%s\nwant %q once", &screen, want)
+		}
+	}
+}
+
+func TestAdviceForUnreadableRepositoryDoesNotRepeatItself(t *testing.T) {
+	for _, c := range []struct {
+		known, tried          string
+		wantsLink, wantsCause bool
+	}{
+		{wantsLink: true},
+		{tried: "typed", wantsCause: true},
+		{known: "old", tried: "old", wantsLink: true, wantsCause: true},
+		{known: "old", tried: "typed", wantsCause: true},
+	} {
+		p := &terminal.Process{Env: configtest.NewEnvironment(map[string]string{"GIT_TOKEN": c.known})}
+		p.Stderr = io.Discard
+		s, err := Command{Dir: t.TempDir()}.begin(t.Context(), p)
+		testkit.FailOnError(t, err)
+
+		settings := s.newRepositoryConfig("https://github.com/acme/shop.git")
+		settings.Token = ops.Secret(c.tried)
+		got := s.adviseTokenAfterFailure(settings)
+		s.unlockFolder()
+
+		hasLink := strings.Contains(got, "target_name=acme")
+		hasCause := strings.Contains(got, "Resource owner")
+		if hasLink != c.wantsLink || hasCause != c.wantsCause {
+			t.Errorf("%+v: got\n%s", c, got)
 		}
 	}
 }

@@ -332,7 +332,7 @@ func (s *setupRun) copyProjectFiles(ctx context.Context, address, dir string) (i
 		}
 		fmt.Fprintln(s.process.Stderr, ops.ErrorMessage(err, "dbbot could not read the repository."))
 		settings.Token = s.prompt.onlyAtTerminal().readSecret(
-			gitHubTokenAdvice + "\nA token that can read the repository (Enter: later)")
+			s.adviseTokenAfterFailure(settings) + "\nA token that can read the repository (Enter: later)")
 		if settings.Token == "" {
 			if s.process.IsInteractive {
 				s.postponedRepository = address

@@ -179,6 +179,7 @@ func (s *setupRun) askForCommitStatusToken(d config.Database) {
 	if address := d.Migrations.Git.URL; strings.HasPrefix(address, gitHubPrefix) || strings.HasPrefix(address, gitHubSSHPrefix) {
 		s.keepSecret(gitTokenVariable, s.prompt.onlyAtTerminal().readSecret(
 			"To hold builds, dbbot needs a GitHub token with Commit statuses: write.\n"+
+				describeTokenForm(address)+"\n"+
 				"A token for the repository (Enter: later)"))
 	}
 }

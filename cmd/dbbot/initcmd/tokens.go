@@ -12,10 +12,6 @@ import (
 	"github.com/dbbot/dbbot/ops/platform/token"
 )
 
-const gitHubTokenAdvice = `At GitHub, a token needs Contents: read. Releases also need Commit statuses:
-write, and comments Pull requests: write. A token lasts 30 days, unless you
-choose a longer time.`
-
 // replaceEndingTokens asks for a new token if a service refuses the stored one, or if it expires soon.
 func (s *setupRun) replaceEndingTokens(ctx context.Context) error {
 	if !s.process.IsInteractive {
@@ -49,7 +45,7 @@ func describeToken(state token.State) string {
 // askForNewToken stores only a token that works.
 func (s *setupRun) askForNewToken(ctx context.Context, old token.State) error {
 	if old.Service == "GitHub" {
-		fmt.Fprintln(s.process.Stderr, gitHubTokenAdvice)
+		fmt.Fprintln(s.process.Stderr, adviseGitHubToken(s.findRepositoryURL(old.Database)))
 	}
 
 	for {
@@ -64,6 +60,7 @@ func (s *setupRun) askForNewToken(ctx context.Context, old token.State) error {
 		}
 		if state.Err != nil {
 			s.prompt.printParagraph(describeToken(state))
+			s.printCausesOfRefusal(state)
 			continue
 		}
 

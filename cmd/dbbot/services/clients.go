@@ -45,7 +45,8 @@ func SentryConfig(c config.Config, a config.App) sentry.Config {
 	access := c.Platform.Sentry
 	return sentry.Config{
 		URL: access.URL, Token: access.Token, Organization: access.Organization, Project: a.Sentry,
-		Environments: access.Environments,
+		Environments:  access.Environments,
+		TokenVariable: c.PlatformTokenVariable("sentry"),
 	}
 }
 

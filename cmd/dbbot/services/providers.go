@@ -44,6 +44,7 @@ func newNeonService(address *url.URL, c config.Config, d config.Database) restor
 	return neon.New(neon.Config{
 		APIURL: access.API, Token: access.Token, ProjectID: address.Host, BranchName: strings.Trim(address.Path, "/"),
 		Host: hostInURL(d.URL), UsedHosts: databaseHosts(c),
+		TokenVariable: c.PlatformTokenVariable("neon"),
 	})
 }
 
@@ -51,18 +52,22 @@ func newSupabaseService(address *url.URL, c config.Config, d config.Database) re
 	access := c.Platform.Supabase
 	return supabase.New(supabase.Config{
 		APIURL: access.API, Token: access.Token, ProjectRef: address.Host, Databases: databasesOnServerOf(c, d),
+		TokenVariable: c.PlatformTokenVariable("supabase"),
 	})
 }
 
 func newRDSService(address *url.URL, c config.Config, d config.Database) restorepoint.Service {
 	access := c.Platform.RDS
 	login := credentials.NewStaticV4(access.Key, access.Secret.Reveal(), "")
+	keyVariables := "platform.rds.key and platform.rds.secret"
 	if access.Key == "" {
+		keyVariables = amazon.KeyVariables
 		login = amazon.NewCredentials(c.CloudVariables)
 	}
 	return rds.New(rds.Config{
 		APIURL: access.API, Region: address.Host, Identifier: strings.Trim(address.Path, "/"), Credentials: login,
 		Databases: databasesOnServerOf(c, d), UsedHost: hostInURL(d.URL),
+		KeyVariables: keyVariables,
 	})
 }
 

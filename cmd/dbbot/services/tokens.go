@@ -63,7 +63,7 @@ func listGitTokenUses(c config.Config) (uses []tokenUse) {
 		})
 		state := token.State{
 			Service:  repository.HostName(),
-			Variable: repository.TokenVariable,
+			Source:   repository.TokenSource(),
 			Database: d.Name,
 			Loss:     token.LosesGitHubAPI,
 		}
@@ -83,7 +83,7 @@ func listVercelTokenUses(c config.Config) (uses []tokenUse) {
 		settings := VercelConfig(c, a)
 		state := token.State{
 			Service:  "Vercel",
-			Variable: settings.TokenVariable,
+			Source:   settings.TokenSource(),
 			Database: a.Database,
 			Loss:     token.LosesDeployments,
 		}

@@ -129,7 +129,7 @@ func (a azureStore) explainError(ctx context.Context, action string, err error) 
 }
 
 // azureCredentialVariables names the environment variables with credentials, for messages.
-const azureCredentialVariables = "AZURE_STORAGE_ACCOUNT and AZURE_STORAGE_KEY, or AZURE_STORAGE_SAS_TOKEN"
+const azureCredentialVariables = "AZURE_STORAGE_KEY or AZURE_STORAGE_SAS_TOKEN"
 
 type azureAccount struct {
 	name, domain, protocol string

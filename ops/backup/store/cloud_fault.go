@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/platform/token"
 
 	"golang.org/x/oauth2"
 )
@@ -31,12 +32,16 @@ func isStatus(err error, status int) bool {
 // statusTexts explains the HTTP statuses of both providers. The provider's own reason ends the sentence.
 var statusTexts = ops.ErrorTexts[int]{
 	http.StatusNotFound:            {"The bucket {location} does not exist", "Create it, or correct the store's URL."},
-	http.StatusUnauthorized:        {"{location} does not accept the credentials", "Check {credentials}."},
+	http.StatusUnauthorized:        {"{location} does not accept the credentials", "{new key}"},
 	http.StatusForbidden:           {"The account may not {action} in {location}", "Check its rights and {credentials}."},
 	http.StatusTooManyRequests:     {"{location} accepts no more data for now", "Check its quota, or try again later."},
 	http.StatusInternalServerError: {"{location} is overloaded or out of order", "Try again later."},
 	0:                              {"{location} refuses to {action}", "Check the reason that it gives."},
 }
+
+// azureRefusedKeyCode is Azure's answer to a wrong key or an expired signature. Its status is 403
+// (https://learn.microsoft.com/en-us/rest/api/storageservices/common-rest-api-error-codes).
+const azureRefusedKeyCode = "AuthenticationFailed"
 
 // explainCloudError converts an error from the storage of Google or Azure to a message for people. credentials names
 // the variables that people should check.
@@ -51,16 +56,20 @@ func (c cloudStore) explainCloudError(ctx context.Context, action, credentials s
 		return err
 	}
 	explain := func(message, hint string) error { return &ops.Error{Message: message, Hint: hint, Cause: err} }
+	advice := token.Source{Variable: credentials, Kind: "key"}.AdviseReplacement()
 	if refusal, ok := errors.AsType[*statusError](err); ok {
-		explained := statusTexts.Explain(min(refusal.status, http.StatusInternalServerError), err,
-			"{location}", c.location, "{action}", action, "{credentials}", credentials)
+		status := min(refusal.status, http.StatusInternalServerError)
+		if refusal.code == azureRefusedKeyCode {
+			status = http.StatusUnauthorized
+		}
+		explained := statusTexts.Explain(status, err,
+			"{location}", c.location, "{action}", action, "{credentials}", credentials, "{new key}", advice)
 		explained.Message += c.formatStoreReason(refusal.code, refusal.message)
 		return explained
 	}
-	if token, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
-		reason := c.formatStoreReason(token.ErrorCode, token.ErrorDescription)
-		return explain("Google does not accept the credentials"+reason,
-			"Log in again, or check GOOGLE_APPLICATION_CREDENTIALS.")
+	if refusal, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
+		reason := c.formatStoreReason(refusal.ErrorCode, refusal.ErrorDescription)
+		return explain("Google does not accept the credentials"+reason, advice+" With gcloud's login, log in again.")
 	}
 	if netError, ok := errors.AsType[net.Error](err); ok && netError.Timeout() {
 		return explain(c.location+" does not answer.", "Try again. Check if this machine can reach it.")

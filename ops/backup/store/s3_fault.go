@@ -10,6 +10,8 @@ import (
 	"net/url"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/amazon"
+	"github.com/dbbot/dbbot/ops/platform/token"
 
 	"github.com/minio/minio-go/v7"
 )
@@ -23,16 +25,21 @@ var permissionsByAction = map[string]string{
 // These codes are not from the server.
 const (
 	noCredentials = "no credentials"
+	notAccepted   = "not accepted"
 	notAllowed    = "not allowed"
 	notReached    = "not reached"
 )
 
+const sessionHint = "AWS_SESSION_TOKEN is valid only for some hours. With a profile, log in again."
+
+var s3KeySource = token.Source{Variable: amazon.KeyVariables, Kind: "access key"}
+
 // s3ErrorTexts explains errors by errorCode. The reason that the server gave follows after each message.
 var s3ErrorTexts = ops.ErrorTexts[string]{
 	minio.NoSuchBucket:          {"The bucket {bucket} does not exist at {host}", "Create it, or correct the store's URL."},
-	minio.InvalidAccessKeyID:    {"{host} does not know the access key", "Check AWS_ACCESS_KEY_ID, and if the key is for this server."},
+	minio.InvalidAccessKeyID:    {"{host} does not know the access key", "{new key} It must be for this server."},
 	minio.SignatureDoesNotMatch: {"{host} does not accept the secret key", "Check AWS_SECRET_ACCESS_KEY: it must belong to the access key."},
-	"ExpiredToken":              {"The credentials for {host} have expired", "Renew them. AWS_SESSION_TOKEN is valid only for some hours."},
+	"ExpiredToken":              {"The credentials for {host} have expired", "{new key} " + sessionHint},
 	minio.RequestTimeTooSkewed:  {"The clocks of this machine and {host} differ too much", "Set this machine's clock, ideally with NTP."},
 	minio.InvalidRegion:         {"The bucket {bucket} is in another region", "Add ?region={region} to the store's URL."},
 	minio.EntityTooLarge:        {"The backup is larger than estimated, and the store accepts at most 10,000 parts", "Try again. The next estimate is larger."},
@@ -42,6 +49,7 @@ var s3ErrorTexts = ops.ErrorTexts[string]{
 		"dbbot has no credentials for {host}",
 		"Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE, or run dbbot at Amazon with a role.",
 	},
+	notAccepted:          {"{host} does not accept the access key", "{new key}"},
 	notAllowed:           {"The key may not {action} in {location}", "Allow {permissions}."},
 	"":                   {"{location} refuses to {action}", "Check the reason that it gives."},
 	ops.UnknownAuthority: {"This machine does not trust the certificate of {host}", "Set SSL_CERT_FILE to a file with its certificate authority."},
@@ -77,6 +85,7 @@ func (s s3Store) explainError(ctx context.Context, action string, err error) err
 	}
 	explained := s3ErrorTexts.Explain(code, err,
 		"{bucket}", s.bucketName, "{host}", s.host, "{location}", s.location, "{action}", action,
+		"{new key}", s3KeySource.AdviseReplacement(),
 		"{permissions}", permissionsByAction[action], "{region}", cmp.Or(ops.Printable(response.Region, maxQuotedLength), "…"))
 	explained.Message += s.formatStoreReason(response.Code, response.Message)
 	return explained
@@ -97,6 +106,9 @@ func (s s3Store) errorCode(response minio.ErrorResponse, err error) string {
 		credentials, credentialsErr := s.client.GetCreds()
 		if credentialsErr == nil && credentials.SignerType.IsAnonymous() {
 			return noCredentials
+		}
+		if response.StatusCode == http.StatusUnauthorized {
+			return notAccepted
 		}
 		return notAllowed
 	case isUntrusted:

@@ -121,7 +121,7 @@ func TestS3ErrorCodesAreExplained(t *testing.T) {
 		status              int
 		code, message, hint string
 	}{
-		{400, "ExpiredToken", "The credentials for 127.0.0.1", "Renew them"},
+		{400, "ExpiredToken", "The credentials for 127.0.0.1", "Put a new access key"},
 		{403, "RequestTimeTooSkewed", "The clocks of this machine and", "NTP"},
 		{301, "PermanentRedirect", "The bucket backups is in another region: ", "?region=eu-central-1"},
 		{400, "AuthorizationHeaderMalformed", "in another region", "?region=eu-central-1"},

@@ -79,10 +79,10 @@ func (r *Repository) cacheFile(dir string) string {
 var scpAddress = lazyregexp.New(`^(?:\w[\w.-]*@)?(\w[\w.-]*):([^/:\s]\S*)$`)
 
 // hostAndPath returns the host and the path of the repository. The host is empty if the repository is a folder.
-func (r *Repository) hostAndPath() (host, path string) {
-	if match := scpAddress.FindStringSubmatch(r.URL); match != nil {
+func (c Config) hostAndPath() (host, path string) {
+	if match := scpAddress.FindStringSubmatch(c.URL); match != nil {
 		host, path = match[1], match[2]
-	} else if u, err := url.Parse(r.URL); err == nil {
+	} else if u, err := url.Parse(c.URL); err == nil {
 		host, path = u.Host, u.Path
 		if u.Scheme == "ssh" {
 			host = u.Hostname() // the web pages have another port

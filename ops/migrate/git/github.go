@@ -33,7 +33,7 @@ func (r *Repository) gitHubAPIURL() string {
 func (r *Repository) newGitHubAPI(permission string) (*rest.Service, error) {
 	_, path := r.hostAndPath()
 	apiURL := r.gitHubAPIURL()
-	hint := "dbbot's operator gives " + r.tokenVariable() + " the permission “" + permission + "” for " +
+	hint := "dbbot's operator gives " + r.TokenSource().Variable + " the permission “" + permission + "” for " +
 		r.String() + "."
 
 	switch {
@@ -43,11 +43,11 @@ func (r *Repository) newGitHubAPI(permission string) (*rest.Service, error) {
 		return nil, &ops.Error{Message: "dbbot has no token for GitHub.", Hint: hint}
 	}
 	return &rest.Service{
-		Name:          "GitHub",
-		BaseURL:       apiURL + "/repos/" + path,
-		Token:         r.Token,
-		TokenHint:     hint,
-		TokenVariable: r.tokenVariable(),
+		Name:        "GitHub",
+		BaseURL:     apiURL + "/repos/" + path,
+		Token:       r.Token,
+		TokenHint:   hint,
+		TokenSource: r.TokenSource(),
 	}, nil
 }
 

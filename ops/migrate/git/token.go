@@ -5,17 +5,42 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/platform/rest"
+	"github.com/dbbot/dbbot/ops/platform/token"
 )
 
 // DefaultTokenVariable has the token, unless the configuration names another variable.
 const DefaultTokenVariable = "GIT_TOKEN"
 
-func (r *Repository) tokenVariable() string { return cmp.Or(r.TokenVariable, DefaultTokenVariable) }
+// TokenSource says how people replace the token.
+func (c Config) TokenSource() token.Source {
+	source := token.Source{Variable: cmp.Or(c.TokenVariable, DefaultTokenVariable), IsAskedByInit: true}
+	if link := c.FormatNewTokenLink(); link != "" {
+		source.Origin = "Select the repository in this form. An organization may have to approve the token. " + link
+	}
+	return source
+}
+
+// newTokenDays is within the limit of GitHub's form, and within an organization's default limit. Both are 366.
+const newTokenDays = "365"
+
+// FormatNewTokenLink returns the address of GitHub's form for a token, filled in for all features of dbbot. No
+// parameter selects a repository ("Managing your personal access tokens" at docs.github.com). It returns "" for a
+// repository at another host.
+func (c Config) FormatNewTokenLink() string {
+	host, path := c.hostAndPath()
+	owner, _, hasOwner := strings.Cut(path, "/")
+	if !strings.EqualFold(host, "github.com") || !hasOwner {
+		return ""
+	}
+	return "https://github.com/settings/personal-access-tokens/new?name=dbbot&target_name=" + url.QueryEscape(owner) +
+		"&expires_in=" + newTokenDays + "&contents=read&statuses=write&pull_requests=write"
+}
 
 // FetchesWithToken reports whether git needs the token. Otherwise, at most GitHub's API does.
 func (r *Repository) FetchesWithToken() bool {
@@ -94,7 +119,7 @@ func (r *Repository) explainRefusedToken(gitOutput []string, cause error) error 
 
 	return &ops.Error{
 		Message: fmt.Sprintf(refusedTokenText, r.String()),
-		Hint:    strings.TrimSpace(quote + " " + rest.AdviseNewToken(r.tokenVariable())),
+		Hint:    strings.TrimSpace(quote + " " + r.TokenSource().AdviseReplacement()),
 		Cause:   rest.MarkTokenRefused(cause),
 	}
 }

@@ -50,8 +50,27 @@ func TestRefusalByAnotherHostHasItsReasonAndTheVariable(t *testing.T) {
 
 	_, err := New(Config{URL: host.URL + "/acme/shop.git", Token: "old", TokenVariable: "SHOP"}).TryToken(t.Context())
 	got := ops.ErrorMessageWithHint(err, "")
-	want := "says: “Your token has expired”. " + rest.AdviseNewToken("SHOP")
+	want := "says: “Your token has expired”. " + Config{TokenVariable: "SHOP"}.TokenSource().AdviseReplacement()
 	if !errors.Is(err, rest.ErrTokenRefused) || !strings.HasSuffix(got, want) {
 		t.Errorf("got %q, want a refusal with %q", got, want)
+	}
+}
+
+func TestLinkForNewTokenNamesTheOwnerOnlyAtGitHub(t *testing.T) {
+	for address, wantOwner := range map[string]string{
+		"https://github.com/acme/shop.git":          "acme",
+		"https://GitHub.com/Acme-Inc/shop/":         "Acme-Inc",
+		"git@github.com:acme/shop.git":              "acme",
+		"ssh://git@github.com:22/acme/shop":         "acme",
+		"https://github.com/a%26admin=write%20/app": "a%26admin%3Dwrite+",
+		"https://github.com/shop":                   "",
+		"https://gitlab.com/acme/shop.git":          "",
+		"https://github.com.example/acme/shop.git":  "",
+		"/srv/github.com/acme/shop":                 "",
+	} {
+		_, rest, _ := strings.Cut(Config{URL: address}.FormatNewTokenLink(), "&target_name=")
+		if owner, _, _ := strings.Cut(rest, "&"); owner != wantOwner {
+			t.Errorf("%s: owner in the link = %q, want %q", address, owner, wantOwner)
+		}
 	}
 }

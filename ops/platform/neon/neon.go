@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/platform/rest"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
+	"github.com/dbbot/dbbot/ops/platform/token"
 
 	"golang.org/x/sync/errgroup"
 )
@@ -31,6 +32,8 @@ type Config struct {
 	Host       string                 // of the database, without its pooler
 	UsedHosts  []string               // hosts of all databases that dbbot uses; DeleteStaleBranches spares their branches
 	WaitTimes  restorepoint.WaitTimes // default: defaultWaitTimes
+
+	TokenVariable string // for advice; default: NEON_API_KEY
 }
 
 // Branch is a branch of a Neon project, with all its databases. It is safe for concurrent use, and a restorepoint.Service.
@@ -50,7 +53,8 @@ func New(c Config) *Branch {
 		waitTimes: cmp.Or(c.WaitTimes, defaultWaitTimes),
 		service: rest.Service{
 			Name: "Neon", BaseURL: strings.TrimRight(cmp.Or(c.APIURL, DefaultAPIURL), "/"), Token: c.Token,
-			TokenHint: "dbbot's operator must set a key for this project: a project key opens only its own project.",
+			TokenHint:   "dbbot's operator must set a key for this project: a project key opens only its own project.",
+			TokenSource: token.Source{Variable: cmp.Or(c.TokenVariable, "NEON_API_KEY"), Kind: "API key"},
 		},
 	}
 }

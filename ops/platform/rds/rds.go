@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops/amazon"
 	"github.com/dbbot/dbbot/ops/platform/rest"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
+	"github.com/dbbot/dbbot/ops/platform/token"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"golang.org/x/sync/errgroup"
@@ -31,6 +32,8 @@ type Config struct {
 	Databases []string
 	UsedHost  string                 // the host to which dbbot connects
 	WaitTimes restorepoint.WaitTimes // default: defaultWaitTimes
+
+	KeyVariables string // for advice; default: Amazon's own variables
 }
 
 // Server is an instance or a cluster. It is safe for concurrent use. It implements restorepoint.Service, restorepoint.ResumableService and
@@ -55,7 +58,8 @@ func New(c Config) *Server {
 		SignRequest: func(r *http.Request, body []byte) error {
 			return amazon.SignRequest(c.Credentials, r, body, "rds", c.Region)
 		},
-		TokenHint: "dbbot's IAM user or role needs the rights listed in the documentation of restore points.",
+		TokenHint:   "dbbot's IAM user or role needs the rights listed in the documentation of restore points.",
+		TokenSource: token.Source{Variable: cmp.Or(c.KeyVariables, amazon.KeyVariables), Kind: "access key"},
 	}}
 }
 

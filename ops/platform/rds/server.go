@@ -278,12 +278,12 @@ func addTags(form url.Values, tags ...tag) url.Values {
 }
 
 func (s *Server) sendQuery(ctx context.Context, form url.Values, result any) error {
-	return explainRefusal(s.service.PostQuery(ctx, "/", form, result), form.Get("Action"))
+	return s.explainRefusal(s.service.PostQuery(ctx, "/", form, result), form.Get("Action"))
 }
 
 // sendChange sends a request once. If the change may have happened despite an error, errors.Is finds rest.ErrAnswerLost.
 func (s *Server) sendChange(ctx context.Context, form url.Values) error {
-	return explainRefusal(s.service.SendChange(ctx, http.MethodPost, "/", nil, form), form.Get("Action"))
+	return s.explainRefusal(s.service.SendChange(ctx, http.MethodPost, "/", nil, form), form.Get("Action"))
 }
 
 // readAllPages calls readPage for each page of a list. readPage returns the marker of the next page, or an empty string.
@@ -326,13 +326,16 @@ var missingRightPattern = lazyregexp.New(`perform: (rds:\w+)`)
 var errorTexts = ops.ErrorTexts[string]{
 	"InvalidClientTokenId": {
 		"Amazon does not know the access key.",
-		"Check AWS_ACCESS_KEY_ID, or dbbot's role.",
+		"{new key} If dbbot uses a role instead, check that.",
 	},
 	"SignatureDoesNotMatch": {
 		"Amazon does not accept the secret access key.",
 		"Check AWS_SECRET_ACCESS_KEY and this machine's clock.",
 	},
-	"ExpiredToken":   {"The login at Amazon has expired.", "Log in again, or give the machine a role."},
+	"ExpiredToken": {
+		"The login at Amazon has expired.",
+		"{new key} If dbbot uses a profile instead, log in again. A role of the machine does not expire.",
+	},
 	"RequestExpired": {"This machine's clock differs too much from Amazon's.", "Synchronize the clock with a time server."},
 	"PointInTimeRestoreNotEnabled": {
 		"Amazon keeps no backups of this database.",
@@ -365,12 +368,13 @@ var errorTexts = ops.ErrorTexts[string]{
 }
 
 // explainRefusal explains some errors better than package rest, which only knows the HTTP status.
-func explainRefusal(err error, action string) error {
+func (s *Server) explainRefusal(err error, action string) error {
 	refusal, isRefused := errors.AsType[*rest.Refusal](err)
 	if !isRefused {
 		return err
 	}
-	if explained := errorTexts.Explain(refusal.Code, err); explained != nil {
+	advice := s.service.TokenSource.AdviseReplacement()
+	if explained := errorTexts.Explain(refusal.Code, err, "{new key}", advice); explained != nil {
 		return explained
 	}
 	isAccessDenied := refusal.Status == http.StatusForbidden || strings.HasPrefix(refusal.Code, "AccessDenied") ||

@@ -22,6 +22,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/platform/token"
 )
 
 const (
@@ -44,10 +45,10 @@ type Service struct {
 	Token       ops.Secret // sent as a bearer token; may be empty
 	CommonQuery url.Values // parameters of all requests
 	FlakyStatus int        // a status with which the service sometimes refuses a valid request; Get repeats such a request once
-	TokenHint   string     // a sentence: what to do if the service refuses the token
+	TokenHint   string     // a sentence: what to do if the token lacks a permission
 
-	// TokenVariable is the variable of a token that `dbbot init` can replace. It is empty for other tokens.
-	TokenVariable string
+	// TokenSource is for the advice if the service does not accept the token. It is zero if the service needs none.
+	TokenSource token.Source
 
 	SignRequest func(r *http.Request, body []byte) error        // for services without a token; people see its *ops.Error unchanged
 	Pause       func(ctx context.Context, d time.Duration) bool // waits between two attempts; default: ops.Sleep

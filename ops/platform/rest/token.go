@@ -13,12 +13,6 @@ import (
 // ErrTokenRefused is among the causes of an error if a service has refused the token, or a request with it.
 var ErrTokenRefused = errors.New("the token was refused")
 
-// AdviseNewToken says how to replace a token of GitHub or Vercel.
-func AdviseNewToken(variable string) string {
-	return "Run “dbbot init” on dbbot's server, which asks for a new token. If you set " + variable +
-		" yourself, change it and restart dbbot."
-}
-
 // QuoteReason returns a sentence with a service's reason for a refusal, or "" if it gave none.
 func QuoteReason(service, reason string) string {
 	reason = strings.TrimSuffix(PrintableFirstLine(reason, maxQuotedLength), ".")
@@ -39,8 +33,8 @@ const lifetimeLimitText = "token's lifetime"
 func (s *Service) explainRefusedToken(refusal *Refusal, cause error) error {
 	message := s.Name + " does not accept the token."
 	advice := s.TokenHint
-	if s.TokenVariable != "" {
-		advice = AdviseNewToken(s.TokenVariable)
+	if s.TokenSource.Variable != "" {
+		advice = s.TokenSource.AdviseReplacement()
 	}
 
 	switch {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/platform/rest"
+	"github.com/dbbot/dbbot/ops/platform/token"
 )
 
 // DefaultURL is the API for most organisations. Organisations with data in Europe use https://de.sentry.io.
@@ -28,6 +29,8 @@ type Config struct {
 	Organization string     // slug
 	Project      string     // slug
 	Environments []string   // environments whose errors count; nil means the names that Next.js and Vercel use for production
+
+	TokenVariable string // for advice; default: SENTRY_AUTH_TOKEN
 }
 
 // Project is a project at Sentry. It is safe for concurrent use.
@@ -49,6 +52,10 @@ func New(c Config) *Project {
 	service := rest.Service{
 		Name: "Sentry", BaseURL: strings.TrimRight(cmp.Or(c.URL, DefaultURL), "/"), Token: c.Token,
 		TokenHint: "The token needs event:read for the organization that owns the project.",
+		TokenSource: token.Source{
+			Variable: cmp.Or(c.TokenVariable, "SENTRY_AUTH_TOKEN"),
+			Origin:   "Create it in an internal integration with event:read.",
+		},
 	}
 	issuesPath := "/api/0/organizations/" + url.PathEscape(c.Organization) + "/issues/"
 	return &Project{service: service, issuesPath: issuesPath, searchFilter: filter, environments: c.Environments}

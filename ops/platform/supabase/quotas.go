@@ -25,7 +25,8 @@ func (p *Project) ReadQuotas(ctx context.Context) ([]quota.Quota, error) {
 	if rest.RefusalStatus(err) == http.StatusForbidden {
 		return nil, &ops.Error{
 			Message: "Supabase does not allow this token to read the use of the disk.",
-			Hint:    "The token needs infra_disk_config_read.", Cause: err,
+			Hint:    "Create a token that can also read “Disk Config”.",
+			Cause:   err,
 		}
 	}
 

@@ -20,6 +20,7 @@ import (
 	"github.com/dbbot/dbbot/ops/platform/logsource"
 	"github.com/dbbot/dbbot/ops/platform/rest"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
+	"github.com/dbbot/dbbot/ops/platform/token"
 )
 
 // DefaultAPIURL is Supabase's own API.
@@ -32,6 +33,8 @@ type Config struct {
 	// Databases are the databases of this project in dbbot's configuration, because Supabase does not list databases.
 	Databases []string
 	WaitTimes restorepoint.WaitTimes // default: defaultWaitTimes
+
+	TokenVariable string // for advice; default: SUPABASE_ACCESS_TOKEN
 }
 
 // Project is a project at Supabase. It is safe for concurrent use. It implements restorepoint.Service and logsource.Service.
@@ -48,11 +51,22 @@ var defaultWaitTimes = restorepoint.WaitTimes{
 	HangWarningDelay: time.Hour, FinishTimeout: 4 * time.Hour,
 }
 
+// The permissions have the names of the dashboard's form, which also proposes the seven days
+// (github.com/supabase/supabase, apps/studio/components/interfaces/Account/AccessTokens). A token lasts at most a year,
+// and its permissions cannot be changed (https://supabase.com/changelog/scoped-personal-access-tokens-ga).
+const (
+	tokenOrigin = "Supabase's tokens last seven days by default, and at most a year. " +
+		"Create one at https://supabase.com/dashboard/account/tokens"
+	permissionAdvice = "Create one that can read “Project Settings”, “Backups”, “Logs” and “Disk Config”. " +
+		"For restores, “Backups” needs Read-write."
+)
+
 // New returns the project without connecting to Supabase.
 func New(c Config) *Project {
 	service := rest.Service{
 		Name: "Supabase", BaseURL: strings.TrimRight(cmp.Or(c.APIURL, DefaultAPIURL), "/"), Token: c.Token,
-		TokenHint: "The token needs project_admin_read and backups_read for this project, and backups_write for restores.",
+		TokenHint:   "The token must be for this project. " + permissionAdvice,
+		TokenSource: token.Source{Variable: cmp.Or(c.TokenVariable, "SUPABASE_ACCESS_TOKEN"), Origin: tokenOrigin},
 	}
 	return &Project{
 		service: service, ref: url.PathEscape(c.ProjectRef), databases: c.Databases, waitTimes: cmp.Or(c.WaitTimes, defaultWaitTimes),
@@ -217,12 +231,12 @@ func (p *Project) FetchLog(ctx context.Context, since time.Time) (lines []logsou
 		"sql": {logQuery}, "iso_timestamp_start": {since.UTC().Format(time.RFC3339)}, "iso_timestamp_end": {now.UTC().Format(time.RFC3339)},
 	}
 	err = p.service.Get(ctx, p.path()+"/analytics/endpoints/logs", query, &answer)
-	status := rest.RefusalStatus(err)
 	switch {
-	case status == http.StatusForbidden || status == http.StatusUnauthorized:
+	case rest.RefusalStatus(err) == http.StatusForbidden:
 		return nil, false, &ops.Error{
 			Message: "Supabase does not allow this token to read PostgreSQL's log.",
-			Hint:    "The token needs analytics_logs_read. The project's dashboard also shows the log: Logs, Postgres.", Cause: err,
+			Hint:    "Create a token that can also read “Logs”. The project's dashboard shows the log: Logs, Postgres.",
+			Cause:   err,
 		}
 	case err != nil:
 		return nil, false, err

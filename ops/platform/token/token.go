@@ -1,5 +1,5 @@
-// Package token says when a token for a repository or for Vercel expires, and what stops without it. Start with State
-// in token.go.
+// Package token says how people replace the token of a service. For a repository and for Vercel, it also says when the
+// token expires, and what stops without it. Start with Source in source.go.
 //
 // Its tests are in cmd/dbbot/services.
 package token
@@ -14,8 +14,9 @@ const WarningPeriod = 7 * 24 * time.Hour
 
 // State is what a service has just said about a token.
 type State struct {
+	Source
+
 	Service  string // GitHub, Vercel, or the host of another repository
-	Variable string // such as GIT_TOKEN
 	Database string // the first one for which dbbot needs the token; may be empty
 	Loss     Loss
 

@@ -1,14 +1,21 @@
 package vercel
 
 import (
+	"cmp"
 	"context"
 	"time"
 
 	"github.com/dbbot/dbbot/ops/platform/rest"
+	"github.com/dbbot/dbbot/ops/platform/token"
 )
 
 // defaultTokenVariable has the token, unless the configuration names another variable.
 const defaultTokenVariable = "VERCEL_TOKEN"
+
+// TokenSource says how people replace the token.
+func (c Config) TokenSource() token.Source {
+	return token.Source{Variable: cmp.Or(c.TokenVariable, defaultTokenVariable), IsAskedByInit: true}
+}
 
 // TryToken reads the project. expiresAt is zero if the token does not expire, or if Vercel does not tell.
 func (p *Project) TryToken(ctx context.Context) (expiresAt time.Time, _ error) {

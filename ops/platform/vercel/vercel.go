@@ -54,13 +54,12 @@ func New(c Config) *Project {
 	case c.Team != "":
 		commonQuery.Set("slug", c.Team)
 	}
-	variable := cmp.Or(c.TokenVariable, defaultTokenVariable)
 	service := rest.Service{
 		Name: "Vercel", BaseURL: strings.TrimRight(cmp.Or(c.APIURL, DefaultAPIURL), "/"), Token: c.Token, CommonQuery: commonQuery,
 		FlakyStatus: http.StatusForbidden, // Vercel sometimes refuses a valid token and accepts it seconds later
 		TokenHint: "The token must be for the project in vercel.project and vercel.team. " +
-			rest.AdviseNewToken(variable),
-		TokenVariable: variable,
+			c.TokenSource().AdviseReplacement(),
+		TokenSource: c.TokenSource(),
 	}
 	return &Project{
 		service: service, name: c.Project, repository: c.Repository, isStaged: c.IsStaged,
