@@ -21,15 +21,14 @@ func (b *Bot) MessagesFor(m approval.Transition) []statedb.Message {
 	switch m.Event {
 	case approval.EventRequested:
 		a.addFullPlanIfTruncated()
-		a.addCallForApprovers()
+		if m.After.State == approval.Pending {
+			a.addCallForApprovers()
+		}
 	case approval.EventWithdrawn:
 		if m.After.Command == command.MigrateUpInfo.Path {
 			a.addMessageToRequesterUnlessActor()
 		}
 	case approval.EventApproved: // the requester gets one message, when the run has ended
-		if m.Before.ID == 0 { // no approval was needed, so EventRequested has not posted the plan
-			a.addFullPlanIfTruncated()
-		}
 	case approval.EventGlassBroken:
 		a.addMessageToRequesterUnlessActor()
 		a.addBreakGlassMessagesToApprovers()

@@ -200,7 +200,7 @@ func TestScheduledBackupMessagesDependOnOutcomeAndChannel(t *testing.T) {
 	for channel, want := range map[string]int{"": 0, "C0ORDERS": 1} {
 		created := q
 		created.Conversation.Channel = channel
-		if got := n.MessagesFor(approval.Transition{After: created, Event: approval.EventApproved}); len(got) != want {
+		if got := n.MessagesFor(approval.Transition{After: created, Event: approval.EventRequested}); len(got) != want {
 			t.Errorf("messages for a new request in %q = %+v, want %d", channel, got, want)
 		}
 	}

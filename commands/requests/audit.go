@@ -233,7 +233,9 @@ func entrySection(e audit.Entry, asker command.Asker) answer.Section {
 	if e.Event == string(approval.EventFinished) && e.ToState != "" {
 		title = e.ToState
 	}
-	if e.Event == string(approval.EventApproved) && e.FromState == "" { // approved when it was made
+	// Older versions have named such an entry approval.EventApproved, although nobody approved.
+	isApproved := e.ToState == string(approval.Approved) && e.FromState != e.ToState
+	if isApproved && e.FromState == "" {
 		title = "requested, no approval needed"
 	}
 	if e.Outcome == audit.OutcomeApprovedWithSeries {
@@ -252,7 +254,7 @@ func entrySection(e audit.Entry, asker command.Asker) answer.Section {
 
 	// The title already shows the new state, and whether an approval was needed.
 	outcome := ""
-	if e.Outcome != e.ToState && e.Event != string(approval.EventApproved) {
+	if e.Outcome != e.ToState && !isApproved {
 		outcome = e.Outcome
 	}
 

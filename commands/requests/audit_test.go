@@ -138,3 +138,26 @@ func TestAuditNamesTheCommandForAnExport(t *testing.T) {
 		}
 	}
 }
+
+func TestRequestWithoutApprovalIsNotShownAsApproved(t *testing.T) {
+	for _, tt := range []struct{ event, outcome, want string }{
+		{"asked", audit.OutcomeNoApprovalNeeded, "Requested, no approval needed"},
+		{"asked", audit.OutcomeRequesterIsApprover, "Requested, no approval needed"},
+		{"asked", audit.OutcomeApprovedWithSeries, "Requested, approved with the series"},
+		// older versions
+		{"agreed", audit.OutcomeNoApprovalNeeded, "Requested, no approval needed"},
+		{"agreed", audit.OutcomeApprovedWithSeries, "Requested, approved with the series"},
+		{"agreed", "", "Requested, no approval needed"},
+	} {
+		entry := audit.Entry{User: "U0ANA", Database: "orders", Event: tt.event, ToState: "approved"}
+		entry.Outcome = tt.outcome
+		if got := requests.EntrySection(entry, Ana); got.Title != tt.want || len(got.Lines) > 0 {
+			t.Errorf("%+v: got %q with %v, want only %q", tt, got.Title, got.Lines, tt.want)
+		}
+
+		tools := Tools{Targets: ShopTargets, Audit: FakeAudit{Entries: []audit.Entry{entry}}}
+		if got := Ask(t, tools, Ana, "audit approvals").FormatText(); !strings.Contains(got, "0 approvals") {
+			t.Errorf("%+v: got\n%s\nwant no approval", tt, got)
+		}
+	}
+}

@@ -21,7 +21,9 @@ func TestScheduleAsRequesterIsNeverMentionedAsSlackUser(t *testing.T) {
 	}
 	section := requests.RequestSection(r, "")
 	asker := command.Asker{Person: ops.Person{ID: ops.PersonID{Team: "T0DEMO", User: "U0ANA"}}}
-	fact := requests.EntrySection(audit.Entry{Team: itself.Team, User: itself.User, Event: string(approval.EventApproved), Command: "backup now", Database: "orders"}, asker)
+	entry := audit.Entry{Team: itself.Team, User: itself.User, Event: "asked", Command: r.Command, Database: "orders"}
+	entry.ToState = string(approval.Approved)
+	fact := requests.EntrySection(entry, asker)
 	card := func(r approval.Request) answer.View { return requests.CardView(r, requests.CardFacts{}) }
 	running, failed := r, r
 	running.State, failed.State = approval.Running, approval.Failed

@@ -27,9 +27,9 @@ type Event string
 
 // The events of a request's life.
 const (
-	EventRequested       Event = "asked"
+	EventRequested       Event = "asked"        // if no approval is needed, it leads to Approved
 	EventVoted           Event = "voted"        // an approval, and more are needed
-	EventApproved        Event = "agreed"       // the last approval, or none was needed
+	EventApproved        Event = "agreed"       // the last approval; older versions also wrote it if none was needed
 	EventGlassBroken     Event = "glass broken" // one person approved alone, with a reason
 	EventRejected        Event = "rejected"
 	EventWithdrawn       Event = "withdrawn"

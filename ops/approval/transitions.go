@@ -50,7 +50,7 @@ func NewRequest(r Request, now time.Time) (Transition, error) {
 	}
 	t := Transition{After: request, Event: EventRequested, Actor: r.Requester, Detail: request.Reason}
 	if r.RequiredApprovals.Count == 0 || r.RequiredApprovals.RequesterSuffices {
-		t.approve(EventApproved, now)
+		t.approve(EventRequested, now) // nobody has approved, so the audit must not say that
 	}
 	return t, nil
 }

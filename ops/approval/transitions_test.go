@@ -42,7 +42,7 @@ func TestNewRequestIsApprovedIfNoOtherPersonIsNeeded(t *testing.T) {
 		"very short":   {short, time.Minute},
 	} {
 		m, err := approval.NewRequest(newDraft(tt.required), noon)
-		if err != nil || m.After.State != approval.Approved || m.Event != approval.EventApproved || !m.After.DecidedAt.Equal(noon) {
+		if err != nil || m.After.State != approval.Approved || m.Event != approval.EventRequested || !m.After.DecidedAt.Equal(noon) {
 			t.Errorf("%s: %s, %s, decided %s, %v; want approved at noon",
 				name, m.Event, m.After.State, m.After.DecidedAt, err)
 		}

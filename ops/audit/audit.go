@@ -83,7 +83,8 @@ const (
 	CheckpointMismatch   = "audit fault" // the chain does not contain what a checkpoint says
 )
 
-// Outcomes of the event approval.EventApproved. They say why the request may run. Entries of older versions have none.
+// Outcomes of approval.EventApproved, and of approval.EventRequested if nobody has to vote. They say why the request
+// may run. Entries of older versions have none.
 const (
 	OutcomeApproved            = "approved"                                     // by the votes of other people
 	OutcomeApprovedWithSeries  = "approved with the series"                     // the approvals of its series count

@@ -32,10 +32,10 @@ func TestExportedOutcomeSaysWhetherApprovalWasNeeded(t *testing.T) {
 		{string(approval.EventRequested), "", ""},
 		{string(approval.EventVoted), "pending", ""},
 		{"agreed", "pending", "approved"},
-		{"agreed", "", "no approval needed"},
-		{"agreed", "", "no approval needed: requester is an approver"},
-		{"agreed", "", "no approval needed: requester is an approver"},
-		{"agreed", "", "approved with the series"},
+		{"asked", "", "no approval needed"},
+		{"asked", "", "no approval needed: requester is an approver"},
+		{"asked", "", "no approval needed: requester is an approver"},
+		{"asked", "", "approved with the series"},
 	}
 
 	var export bytes.Buffer

@@ -305,7 +305,8 @@ func newTransitionEntry(m approval.Transition, press approval.ButtonPress) audit
 	if m.After.State != m.Before.State && !m.After.State.IsOpen() {
 		e.Outcome = m.After.StateReason
 	}
-	if m.Event == approval.EventApproved {
+	needsNoVote := m.Event == approval.EventRequested && m.After.State == approval.Approved
+	if m.Event == approval.EventApproved || needsNoVote {
 		e.Outcome = approvalOutcome(m.After)
 	}
 	return e

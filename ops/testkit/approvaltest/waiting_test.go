@@ -18,7 +18,7 @@ var waitingChecks = []contractCheck{
 			}
 		}
 		b.checkUnchanged(second)
-		b.checkEvents(second.ID, approval.EventApproved, approval.EventClaimed)
+		b.checkEvents(second.ID, approval.EventRequested, approval.EventClaimed)
 
 		b.updateRequest(first.ID, func(r approval.Request, now time.Time) (approval.Transition, error) { return r.TakeOver(9, now) })
 		b.updateRequest(first.ID, finishRun(b.findRequest(first.ID), approval.Succeeded))
