@@ -60,7 +60,8 @@ func runCommand(ctx context.Context, args []string, p *terminal.Process) error {
 	}
 
 	err := terminal.RunCommandLine[commandLine](ctx, args, p)
-	if usageError, ok := errors.AsType[*cli.UsageError](err); ok && usageError.Path == "dbbot" {
+	usageError, isUsageError := errors.AsType[*cli.UsageError](err)
+	if isUsageError && (usageError.Path == "dbbot" || isAuditQuestion(usageError.Path, args)) {
 		return cmp.Or(suggestCommand(args), err)
 	}
 	return err

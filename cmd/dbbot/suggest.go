@@ -1,10 +1,12 @@
 package main
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
 )
 
@@ -23,6 +25,11 @@ func suggestCommand(args []string) error {
 		return terminal.NewUsageError("“"+slackCommand+"” is a question for Slack.", "In a terminal, type: dbbot ask "+slackCommand)
 	}
 	return nil
+}
+
+// isAuditQuestion reports whether somebody typed "dbbot audit yesterday". path has the commands that were understood.
+func isAuditQuestion(path string, args []string) bool {
+	return path == "dbbot audit" && slices.ContainsFunc(args, parse.IsPeriod)
 }
 
 // commandSynonyms maps the words that other programs use for a command to dbbot's own word.

@@ -28,7 +28,7 @@ var auditPeriodArg = Arg{
 	Name:     "period",
 	Kind:     PeriodArg,
 	Optional: true,
-	Hint:     "only events of this time: 30d, today or this month",
+	Hint:     "only events of this time: yesterday, since monday, 30d or this month",
 }
 
 var AuditInfo = declare(CommandInfo{

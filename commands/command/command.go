@@ -98,7 +98,7 @@ const (
 	NumberArg      ArgKind = "number"  // a whole number, zero or more
 	HoursArg       ArgKind = "hours"   // a duration as a whole number of hours: 24, 24h, 7d or 2w
 	MinutesArg     ArgKind = "minutes" // a duration as a number of minutes: 30, 30m, 2h or 1d
-	PeriodArg      ArgKind = "period"  // a time until now: 30d, today, "this month" or a date; never a bare number
+	PeriodArg      ArgKind = "period"  // a day, or a time until now: yesterday, 30d, "since monday"; no bare number
 	FlagArg        ArgKind = "flag"    // the argument's own name, typed or not; always optional
 	ToArg          ArgKind = "to"      // the word after "to"; always optional
 	FromArg        ArgKind = "from"    // the word after "from"; always optional

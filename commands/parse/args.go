@@ -199,13 +199,13 @@ func (c CommandSet) parseSingleWordArg(about command.CommandInfo, arg command.Ar
 			return arg.Name
 		}
 	case command.PeriodArg:
-		if isPeriod(w.Text) {
+		if IsPeriod(w.Text) {
 			return strings.ToLower(w.Text)
 		}
 	case command.PointInTimeArg, command.WordArg:
 		_, isDatabase := c.findDatabase(w)
 		namesTarget := isDatabase && len(v.Targets) == 0 && about.TakesDatabase()
-		namesPeriod := about.HasArg(command.PeriodArg) && isPeriod(w.Text)
+		namesPeriod := about.HasArg(command.PeriodArg) && IsPeriod(w.Text)
 		namesOtherArg := slices.ContainsFunc(about.Args, func(other command.Arg) bool {
 			return other.Kind == command.NamedArg && strings.HasPrefix(w.Text, other.Name+"=")
 		})

@@ -44,7 +44,7 @@ func (c CommandSet) recognizableArgs(question command.CommandInfo, words []Word)
 		isName := isDatabase || isApp || w.Text == command.LastReleaseWord
 		isID := isNumber && !question.TakesDatabase() // "why did request 12 fail"
 		isDuration := isTime && !isNumber && question.TakesDuration()
-		namesPeriod := question.HasArg(command.PeriodArg) && isPeriod(w.Text)
+		namesPeriod := question.HasArg(command.PeriodArg) && IsPeriod(w.Text)
 		namesMoment := takesMoment(question) && (isMoment(w.Text) || dateShape.MatchString(w.Text))
 		if (isName || isID || isDuration || namesPeriod || namesMoment) && !isSmallTalk(w) {
 			args = append(args, w)

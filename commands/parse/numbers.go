@@ -123,11 +123,16 @@ func (c CommandSet) joinPeriodWords(words []Word) (joined []Word) {
 
 // joinTwoPeriodWords returns the period that two words name together, or "" if they name none.
 func joinTwoPeriodWords(first, second string) string {
-	if slices.Contains(command.WordsBeforeTime, strings.ToLower(first)) && isPeriod(second) {
+	first = strings.ToLower(first)
+	if first == "since" && isDay(second) {
+		return sincePrefix + second
+	}
+	isFiller := slices.Contains(command.WordsBeforeTime, first) || first == "the" // "since the 3rd of May"
+	if isFiller && IsPeriod(second) {
 		return second
 	}
 	for _, candidate := range []string{first + "-" + second, joinTwoTimeWords(first, second)} {
-		if isPeriod(candidate) {
+		if IsPeriod(candidate) {
 			return candidate
 		}
 	}

@@ -7,13 +7,49 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-// PeriodStart returns when the value of a command.PeriodArg begins. All periods end now. Days, weeks, months and years
-// begin at midnight in the time zone of now, and weeks on Monday.
-func PeriodStart(period string, now time.Time) (start time.Time, ok bool) {
-	today := findStartOfDay(now.Year(), now.Month(), now.Day(), now.Location())
-	period = strings.ToLower(period)
+// Period is a calendar day, or the time from a moment until now. The zero value is all time.
+type Period struct {
+	Start time.Time
+	End   time.Time // the start of the next day; zero if the period lasts until now
+}
 
-	switch period {
+// IsDay reports whether the period is one calendar day.
+func (p Period) IsDay() bool { return !p.End.IsZero() }
+
+// FormatDay returns "Sunday 3 January 2027 (Europe/Berlin)" for a period that is a day.
+func (p Period) FormatDay() string {
+	return p.Start.Format("Monday 2 January 2006") + " (" + p.Start.Location().String() + ")"
+}
+
+// sincePrefix extends a day until now: since-yesterday.
+const sincePrefix = "since-"
+
+// ReadPeriod reads the value of a command.PeriodArg. The name of a day or a date means that day, and all other periods
+// end now. Days, weeks, months and years begin at midnight in the time zone of now, and weeks on Monday.
+func ReadPeriod(text string, now time.Time) (_ Period, ok bool) {
+	text, lastsUntilNow := strings.CutPrefix(strings.ToLower(text), sincePrefix)
+	if start, isNamed := findStartOfNamedPeriod(text, now); isNamed {
+		return Period{Start: start}, true
+	}
+
+	if moments := ReadMoment(text, now); len(moments) == 1 && !strings.HasPrefix(text, "before") {
+		start := moments[0].Start
+		if lastsUntilNow || moments[0].End.Equal(start) {
+			return Period{Start: start}, true
+		}
+		return Period{start, findStartOfDay(start.Year(), start.Month(), start.Day()+1, start.Location())}, true
+	}
+
+	if length, ok := ops.ParseDuration(text); ok && length >= time.Minute && length <= maxLookBack {
+		return Period{Start: now.Add(-length)}, true
+	}
+	return Period{}, false
+}
+
+func findStartOfNamedPeriod(name string, now time.Time) (start time.Time, isNamed bool) {
+	today := findStartOfDay(now.Year(), now.Month(), now.Day(), now.Location())
+
+	switch name {
 	case "this-week":
 		daysSinceMonday := (int(now.Weekday()) + 6) % 7
 		return today.AddDate(0, 0, -daysSinceMonday), true
@@ -26,19 +62,18 @@ func PeriodStart(period string, now time.Time) (start time.Time, ok bool) {
 	case "last-year", "past-year":
 		return now.AddDate(-1, 0, 0), true
 	}
-
-	if moments := ReadMoment(period, now); len(moments) == 1 && !strings.HasPrefix(period, "before") {
-		return moments[0].Start, true
-	}
-	if length, ok := ops.ParseDuration(period); ok && length >= time.Minute && length <= maxLookBack {
-		return now.Add(-length), true
-	}
 	return time.Time{}, false
 }
 
-func isPeriod(word string) bool {
-	_, ok := PeriodStart(word, time.Now())
+// IsPeriod reports whether ReadPeriod can read a word.
+func IsPeriod(word string) bool {
+	_, ok := ReadPeriod(word, time.Now())
 	return ok
+}
+
+func isDay(word string) bool {
+	period, _ := ReadPeriod(word, time.Now())
+	return period.IsDay()
 }
 
 const maxLookBack = 10 * 365 * 24 * time.Hour

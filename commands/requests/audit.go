@@ -23,8 +23,9 @@ type auditArgs struct {
 	database  string
 	userID    string
 	requestID int64
-	period    string
-	since     time.Time // when the period begins; set for each answer, because Refresh may come much later
+
+	typedPeriod string
+	period      parse.Period // set for each answer, because Refresh may come much later
 
 	wantsTerminalCommand bool // the person typed "audit export" or "audit verify"
 }
@@ -33,7 +34,7 @@ func AuditTrailCommand(t Tools) command.Command {
 	return command.QuestionCommand(command.Question[auditArgs]{
 		CommandInfo: command.AuditInfo,
 		Parse: func(v command.Values) (auditArgs, []ops.Target, error) {
-			args := auditArgs{database: v.Word("database"), period: v.Word("period")}
+			args := auditArgs{database: v.Word("database"), typedPeriod: v.Word("period")}
 			targets := t.Targets
 			if args.database != "" {
 				targets = v.Databases()
@@ -48,7 +49,7 @@ func AuditTrailCommand(t Tools) command.Command {
 				return terminalCommandsView(), nil
 			}
 
-			args.since, _ = parse.PeriodStart(args.period, time.Now().In(parse.FindTimeZone(asker.Person)))
+			args.period, _ = parse.ReadPeriod(args.typedPeriod, time.Now().In(parse.FindTimeZone(asker.Person)))
 			entries, err := t.Audit.ListAuditEntries(ctx, args.filter(asker, targets))
 			return args.view(asker, entries), err
 		},
@@ -88,14 +89,20 @@ func (a *auditArgs) parsePersonOrRequest(word string) error {
 	}
 	return &ops.Error{
 		Message: fmt.Sprintf("“%s” is not a database, a person or a request.", ops.Printable(word, answer.MaxCommandRunes)),
-		Hint:    "Type /db audit with a database, a person (@name), a request (#42) or a period (30d, this month).",
+		Hint:    "Type /db audit with a database, a person (@name), a request (#42) or a period (yesterday, 30d).",
 	}
 }
 
 // filter selects the entries about databases that the asker may read, and those about no database: starts and stops of dbbot,
 // checkpoints, and commands that dbbot did not understand.
 func (a auditArgs) filter(asker command.Asker, targets []ops.Target) audit.Filter {
-	f := audit.Filter{Databases: parse.DatabaseNames(targets), RequestID: a.requestID, Since: a.since, Limit: maxAuditEntries}
+	f := audit.Filter{
+		Databases: parse.DatabaseNames(targets),
+		RequestID: a.requestID,
+		Since:     a.period.Start,
+		Until:     a.period.End,
+		Limit:     maxAuditEntries,
+	}
 	if a.database == "" {
 		f.Databases = append(f.Databases, "")
 	}
@@ -179,12 +186,10 @@ func (a auditArgs) summarizeFilter(entryCount int) answer.Text {
 	if a.requestID != 0 {
 		conditions = answer.Textf("%v about request %s", conditions, approval.RequestID(a.requestID).String())
 	}
-	if !a.since.IsZero() {
-		start := answer.Text{answer.MomentSpan(a.since)}
-		if a.period == "yesterday" {
-			start = answer.Textf("yesterday (%v)", start)
-		}
-		conditions = answer.Textf("%v since %v", conditions, start)
+	if a.period.IsDay() {
+		conditions = answer.Textf("%v on %s", conditions, a.period.FormatDay())
+	} else if !a.period.Start.IsZero() {
+		conditions = answer.Textf("%v since %v", conditions, answer.MomentSpan(a.period.Start))
 	}
 
 	if entryCount == 0 {

@@ -24,7 +24,7 @@ func ApprovalsCommand(t Tools) command.Command {
 	return command.QuestionCommand(command.Question[auditArgs]{
 		CommandInfo: command.AuditApprovalsInfo,
 		Parse: func(v command.Values) (auditArgs, []ops.Target, error) {
-			return auditArgs{period: v.Word("period")}, v.Databases(), nil
+			return auditArgs{typedPeriod: v.Word("period")}, v.Databases(), nil
 		},
 		Answer: t.listApprovals,
 	})
@@ -41,24 +41,28 @@ func (t Tools) listApprovals(
 	}
 
 	now := time.Now().In(parse.FindTimeZone(asker.Person))
-	since, hasPeriod := parse.PeriodStart(args.period, now)
-	period := "since " + since.Format("2006-01-02 15:04 MST")
-	if !hasPeriod {
-		since = now.Add(-approvalPeriod)
-		period = "in the last 31 days"
+	period, hasPeriod := parse.ReadPeriod(args.typedPeriod, now)
+	periodText := "since " + period.Start.Format("2006-01-02 15:04 MST")
+	switch {
+	case !hasPeriod:
+		period.Start = now.Add(-approvalPeriod)
+		periodText = "in the last 31 days"
+	case period.IsDay():
+		periodText = "on " + period.FormatDay()
 	}
 
 	entries, err := t.Audit.ListAuditEntries(ctx, audit.Filter{
 		Databases: parse.DatabaseNames(targets),
 		Events:    approvalEvents,
 		FromState: string(approval.Pending), // other requests needed no approval
-		Since:     since,
+		Since:     period.Start,
+		Until:     period.End,
 		Limit:     maxListedApprovals,
 	})
 	if err != nil {
 		return answer.View{}, err
 	}
-	return approvalsView(asker, entries, period), nil
+	return approvalsView(asker, entries, periodText), nil
 }
 
 func approvalsView(asker command.Asker, entries []audit.Entry, period string) answer.View {

@@ -100,6 +100,7 @@ type Filter struct {
 	Events    []string  // nil selects all
 	FromState string    // only events of requests that had this state
 	Since     time.Time // only entries at or after this time
+	Until     time.Time // only entries before this time
 	BeforeSeq int64     // only entries before this one
 	Limit     int       // at most 200; 0 means 20
 }

@@ -76,12 +76,14 @@ func listAuditSQL(f audit.Filter) (sql string, args pgx.NamedArgs) {
 		andIf(f.Events != nil, "event = ANY (@events)") +
 		andIf(f.FromState != "", "from_state = @from") +
 		andIf(!f.Since.IsZero(), "at >= @since") +
+		andIf(!f.Until.IsZero(), "at < @until") +
 		andIf(f.BeforeSeq != 0, "seq < @before")
 
 	return sql + " ORDER BY seq DESC LIMIT @limit", pgx.NamedArgs{
 		"databases": f.Databases, "team": f.Actor.Team, "member": f.Actor.User, "request": f.RequestID, "events": f.Events,
 		"since": f.Since, "before": f.BeforeSeq, "limit": clampLimit(f.Limit, defaultAuditLimit, maxAuditLimit),
-		"from": f.FromState,
+		"from":  f.FromState,
+		"until": f.Until,
 	}
 }
 

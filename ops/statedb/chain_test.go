@@ -167,6 +167,7 @@ func TestListAuditEntriesFiltersNewestFirst(t *testing.T) {
 	if err := s.RecordAuditEntry(t.Context(), audit.Entry{Event: audit.ProcessStarted, Detail: "one database"}); err != nil {
 		t.Fatal(err)
 	}
+	last := lastEntry(t, s).At
 	for name, test := range map[string]struct {
 		filter audit.Filter
 		want   string
@@ -174,6 +175,8 @@ func TestListAuditEntriesFiltersNewestFirst(t *testing.T) {
 		"all":       {audit.Filter{}, "4 3 2 1"},
 		"two":       {audit.Filter{Limit: 2}, "4 3"},
 		"older":     {audit.Filter{BeforeSeq: 3}, "2 1"},
+		"since":     {audit.Filter{Since: last}, "4"},
+		"until":     {audit.Filter{Until: last}, "3 2 1"},
 		"person":    {audit.Filter{Actor: lee.ID}, "3"},
 		"request":   {audit.Filter{RequestID: int64(first.ID)}, "3 1"},
 		"databases": {audit.Filter{Databases: []string{"stock", ""}}, "4 2"},

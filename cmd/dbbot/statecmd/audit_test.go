@@ -189,7 +189,7 @@ func TestAuditExportIsVerifiableWithoutDatabase(t *testing.T) {
 	}
 	later := a.expectRun(t, 0, "signed by", "audit", "export", "--since", time.Now().Add(-time.Hour).UTC().Format(time.RFC3339))
 	a.expectRun(t, 2, "There are no entries", "audit", "export", "--since", "2126-01-01")
-	a.expectRun(t, 2, "is not a time", "audit", "export", "--since", "yesterday")
+	a.expectRun(t, 2, "is not a time", "audit", "export", "--since", "someday")
 	a.writeFile(t, "whole.jsonl", text)
 	a.writeFile(t, "later.jsonl", later)
 	lines := strings.SplitAfter(text, "\n")
