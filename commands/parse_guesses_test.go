@@ -11,7 +11,11 @@ import (
 
 func TestSentencesAboutUndoAndApproversLeadToTheirCommands(t *testing.T) {
 	expectHelpfulCommands(t, map[string][]string{
-		"migrate down": {"rollback last migration", "roll back the last migration", "undo last migration", "revert the last migration"},
+		"migrate history": {
+			"rollback last migration", "roll back the last migration", "undo last migration",
+			"revert the last migration",
+		},
+		"migrate down": {"undo the last 2 migrations"},
 		"whoami":       {"who can approve", "who can approve this?"},
 	})
 }

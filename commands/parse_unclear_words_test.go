@@ -24,14 +24,12 @@ func TestUnclearSentenceGetsNoGuessAndNoArgumentError(t *testing.T) {
 		"boss wonders whether the order page has locks",
 		"check whether anybody touched an order",
 		"can we cancel whatever blocks everybody",
-		"refresh staging from prod",
 		"take a snapshot before I do something stupid",
 		"go back to how it was an hour ago",
 		"write a poem about the website",
 		"make @ben a lead",
 		"make <@U0BEN|ben> a lead",
-		"what is waiting for me",
-		"is anything waiting on us?",
+		"my boss is waiting for me",
 		"frobnicate",
 	} {
 		call, err := c.ParseLine(line)

@@ -111,13 +111,16 @@ var MigrateGotoInfo = declare(CommandInfo{
 	Args:       []Arg{VersionArg, RequiredDatabaseArg},
 })
 
+// UndoLastArg lets migrate history answer "undo the last migration".
+var UndoLastArg = Arg{Name: "undo", Kind: FlagArg, Optional: true, Hint: "only the last migration, with its Undo"}
+
 var MigrateHistoryInfo = declare(CommandInfo{
 	Path: "migrate history", Chapter: "Migrations", Risk: ops.RiskRead, ButtonText: "Show migration history",
 	HelpParent: RequestsInfo.Path,
 	Summary:    "which migrations were requested and approved, by whom, and how they ended",
 	Example:    "migrate history shop", Needs: NeedsMigrations,
 	Aliases: []string{"migration history", "last migration", "recent migrations", "who ran migration", "who migrated"},
-	Args:    []Arg{RequiredDatabaseArg},
+	Args:    []Arg{RequiredDatabaseArg, UndoLastArg},
 })
 
 var MigratePlanInfo = declare(CommandInfo{

@@ -42,6 +42,9 @@ func (t timelineData) collectEvents() (events []releases.TimelineEvent) {
 		for _, b := range r.BreakingChanges() {
 			text, severity = append(text, answer.Span{Text: " " + b.Summary()}), ops.Warning
 		}
+		if request, isFound := t.findRequestOfMigration(r.Name, r.EndedAt); isFound {
+			text = answer.Textf("%v, requested by %v", text, command.RequesterText(request))
+		}
 		add(r.EndedAt, severity, text...)
 	}
 	for _, change := range t.Releases.Schema.Watched.Changes {
@@ -80,6 +83,21 @@ func (t timelineData) collectEvents() (events []releases.TimelineEvent) {
 	}
 	slices.SortStableFunc(events, func(a, b releases.TimelineEvent) int { return a.At.Compare(b.At) })
 	return events
+}
+
+// findRequestOfMigration returns the request that was running a migration when it ended.
+func (t timelineData) findRequestOfMigration(name string, endedAt time.Time) (approval.Request, bool) {
+	const clockDifference = 2 * time.Second // the times come from two servers
+
+	return ops.Find(t.Requests, func(r approval.Request) bool {
+		hasStarted := !r.StartedAt.IsZero() && r.StartedAt.Before(endedAt.Add(clockDifference))
+		hasEnded := !r.EndedAt.IsZero() && r.EndedAt.Before(endedAt.Add(-clockDifference))
+		if !hasStarted || hasEnded || command.EffectOf(r) != command.RunsMigrations {
+			return false
+		}
+		scope := r.ReadPlanFacts().Scope
+		return slices.Contains(scope.Migrations, name) || slices.Contains(scope.DownMigrations, name)
+	})
 }
 
 // groupEventsByLiveDeployment assigns the events to the deployments that were live at the time. It returns the worst period first, and

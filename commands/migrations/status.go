@@ -190,12 +190,21 @@ const maxShownMigrationRequests = 12 // the newest
 // HistoryCommand lists the migrations of a database with their requesters and approvers, and also those that were applied without
 // dbbot.
 func HistoryCommand(t Tools) command.Command {
-	return command.DatabasesQuestion(command.MigrateHistoryInfo, func(ctx context.Context, _ command.Asker, targets []ops.Target) (answer.View, error) {
-		s, err := t.ReadDatabaseMigrations(ctx, targets[0])
-		if err != nil {
-			return answer.View{}, err
-		}
-		return t.migrationHistoryView(ctx, s), nil
+	return command.QuestionCommand(command.Question[bool]{
+		CommandInfo: command.MigrateHistoryInfo,
+		Parse: func(v command.Values) (wantsUndo bool, _ []ops.Target, _ error) {
+			return v.Word(command.UndoLastArg.Name) != "", v.Databases(), nil
+		},
+		Answer: func(ctx context.Context, _ command.Asker, wantsUndo bool, targets []ops.Target) (answer.View, error) {
+			s, err := t.ReadDatabaseMigrations(ctx, targets[0])
+			if err != nil {
+				return answer.View{}, err
+			}
+			if wantsUndo {
+				return t.offerUndoOfLastMigration(ctx, s)
+			}
+			return t.migrationHistoryView(ctx, s), nil
+		},
 	})
 }
 

@@ -33,6 +33,17 @@ func (s storedReverses) find(name string) (_ reverse.Run, _ reverse.StoredFile, 
 	return reverse.Run{}, reverse.StoredFile{}, false
 }
 
+// addToStatus returns the status with the reverses as down files.
+func (s storedReverses) addToStatus(status migrate.Status) migrate.Status {
+	var reversed []migrate.Migration
+	for _, run := range s {
+		for _, file := range run.Files {
+			reversed = append(reversed, buildReversedMigration(file, reverse.Choices{}))
+		}
+	}
+	return status.WithReverses(reversed)
+}
+
 // undoPreview is what a plan knows about its generated steps. It is zero if there are none.
 type undoPreview struct {
 	stored  storedReverses
@@ -56,13 +67,7 @@ func (t Tools) chooseUndoSteps(
 		return nil, err
 	}
 
-	var reversed []migrate.Migration
-	for _, run := range stored {
-		for _, file := range run.Files {
-			reversed = append(reversed, buildReversedMigration(file, reverse.Choices{}))
-		}
-	}
-	steps, err = chooseSteps(m.Status.WithReverses(reversed), wanted)
+	steps, err = chooseSteps(stored.addToStatus(m.Status), wanted)
 	if err != nil {
 		return nil, stored.explainMissingReverse(err, m.Status)
 	}

@@ -61,6 +61,12 @@ func (c CommandSet) beginsWithCommand(words []Word, matches []phraseMatch, path 
 // chooseCommand first looks for commands that the words name exactly. If none of them accepts the other words as arguments, it
 // chooses the most likely meaning.
 func (c CommandSet) chooseCommand(words []Word, allMatches []phraseMatch) (command.BoundCall, error) {
+	if bound, isKnown, err := c.interpretWholeSentence(words); isKnown {
+		return bound, err
+	}
+	if err := c.refuseEnvironmentCopy(words); err != nil && !slices.ContainsFunc(allMatches, c.isTypedCommand) {
+		return command.BoundCall{}, err
+	}
 	if bound, isProblem, err := c.interpretProblem(words, allMatches); isProblem {
 		return bound, err
 	}
@@ -331,12 +337,7 @@ func (c CommandSet) namesOnlyDatabases(words []Word) bool {
 
 // interpretProblem answers a sentence that reports a problem. It returns false if the words report none, or begin with a command.
 func (c CommandSet) interpretProblem(words []Word, matches []phraseMatch) (_ command.BoundCall, isProblem bool, _ error) {
-	texts := ops.Map(words, func(w Word) string {
-		if !w.Quoted {
-			return strings.ReplaceAll(strings.ToLower(stripAccents(w.Text)), "'", "")
-		}
-		return ""
-	})
+	texts := listSentenceTexts(words)
 	if asksToUndo(texts) && c.indexOf(command.RequestsInfo.Path) >= 0 {
 		bound, err := c.bindCall(command.RequestsInfo.Call(command.MyRequests))
 		return withInterpretation(bound), true, err

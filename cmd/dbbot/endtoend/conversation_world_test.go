@@ -17,7 +17,7 @@ func prepareWorld(t *testing.T, w *worldtest.World, name string, instances int) 
 	databases := w.Databases
 
 	switch {
-	case name == "migrate_undo.txt":
+	case strings.HasPrefix(name, "migrate_undo"):
 		w.File = "testdata/migrate_undo.yml"
 		w.Shop = programtest.NewPrismaShop(t, databases)
 	case name == "migrate_prisma.txt":
