@@ -200,7 +200,7 @@ func TestUnclearSentencesGetValidSuggestions(t *testing.T) {
 		"cancel that":                          "activity",
 		"approve 12":                           "requests",
 		"give me access to production":         "help",
-		"clone production to staging":          "backup list",
+		"clone production to staging":          "backup list orders",
 		"restart the database":                 "check",
 		"snooze orders 1h":                     "watch",
 		"DROP TABLE orders;":                   `run DROP TABLE orders orders|run DROP TABLE orders reporting`,

@@ -22,8 +22,8 @@ func (s *schedulerFixture) runTokenTaskAfter(t *testing.T, later time.Duration) 
 func TestEachExpiryOfTokenIsAnnouncedOnceAWeekBefore(t *testing.T) {
 	const day = 24 * time.Hour
 	s := newSchedulerFixture(t)
-	source := token.Source{Variable: "GIT_TOKEN", IsAskedByInit: true}
-	state := token.State{Service: "GitHub", Source: source, Loss: token.LosesReleases}
+	source := ops.TokenSource{Variable: "GIT_TOKEN", IsAskedByInit: true}
+	state := token.State{Service: "GitHub", TokenSource: source, Loss: token.LosesReleases}
 	s.ReadTokens = func(context.Context) []token.State {
 		return []token.State{{Service: "Vercel", Err: ops.ErrUnavailable}, state}
 	}

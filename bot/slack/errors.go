@@ -13,7 +13,6 @@ import (
 	"syscall"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/platform/token"
 
 	slackgo "github.com/slack-go/slack"
 )
@@ -146,7 +145,7 @@ func explainErrorCode(method string, refused slackgo.SlackErrorResponse) error {
 }
 
 func adviseNewToken(method string) string {
-	source := token.Source{Variable: "SLACK_BOT_TOKEN"}
+	source := ops.TokenSource{Variable: "SLACK_BOT_TOKEN"}
 	if method == openConnectionMethod {
 		source.Variable = "SLACK_APP_TOKEN"
 	}

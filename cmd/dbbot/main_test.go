@@ -28,6 +28,7 @@ func TestWrongCommandLineUsageExplainsWhatToType(t *testing.T) {
 		"an unknown flag":        {[]string{"demo", "--no-opne"}, nil, 2, `did you mean "--no-open"`},
 		"not a port":             {[]string{"demo", "--port", "http"}, nil, 2, "`dbbot demo --help`"},
 		"a question":             {[]string{"status", "orders"}, nil, 2, "dbbot ask status orders"},
+		"a day of the audit":     {[]string{"audit", "yesterday"}, nil, 2, "dbbot ask audit yesterday"},
 		"a change":               {[]string{"migrate", "up", "orders"}, nil, 2, "Type there: /db migrate up orders"},
 		"synonym":                {[]string{"start"}, nil, 2, "Use: dbbot serve"},
 		"help, first":            {[]string{"help", "init"}, nil, 0, "Usage: dbbot init"},

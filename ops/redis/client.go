@@ -19,7 +19,6 @@ import (
 	"github.com/redis/go-redis/v9/maintnotifications"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/platform/token"
 )
 
 // LimitOptions sets the timeout of all operations, and the number of connections that a process has to one server, whatever
@@ -52,7 +51,7 @@ func (c ClientLogger) Printf(ctx context.Context, format string, v ...any) {
 	c.Logger.DebugContext(ctx, "Redis client: "+ops.Redact(fmt.Sprintf(format, v...)))
 }
 
-var loginHint = token.Source{Variable: "the Redis URL (REDIS_URL or redis.url)", Kind: "password"}.AdviseReplacement() +
+var loginHint = ops.TokenSource{Variable: "the Redis URL (REDIS_URL or redis.url)", Kind: "password"}.AdviseReplacement() +
 	" With Sentinels, the part before @ is theirs. The parameters username and password are for Redis."
 
 // errorTexts explains errors by replyWords and ops.ConnectionFailureCode.

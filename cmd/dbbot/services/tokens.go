@@ -62,10 +62,10 @@ func listGitTokenUses(c config.Config) (uses []tokenUse) {
 			return a.Database == d.Name && a.Release == config.ReleaseAfterMigrations
 		})
 		state := token.State{
-			Service:  repository.HostName(),
-			Source:   repository.TokenSource(),
-			Database: d.Name,
-			Loss:     token.LosesGitHubAPI,
+			Service:     repository.HostName(),
+			TokenSource: repository.TokenSource(),
+			Database:    d.Name,
+			Loss:        token.LosesGitHubAPI,
 		}
 		switch {
 		case hasWaitingApp || d.WritesCommitStatuses():
@@ -82,10 +82,10 @@ func listVercelTokenUses(c config.Config) (uses []tokenUse) {
 	for _, a := range c.Apps {
 		settings := VercelConfig(c, a)
 		state := token.State{
-			Service:  "Vercel",
-			Source:   settings.TokenSource(),
-			Database: a.Database,
-			Loss:     token.LosesDeployments,
+			Service:     "Vercel",
+			TokenSource: settings.TokenSource(),
+			Database:    a.Database,
+			Loss:        token.LosesDeployments,
 		}
 		if a.Release == config.ReleaseAfterMigrations {
 			state.Loss = token.LosesReleases

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/platform/token"
 
 	"golang.org/x/oauth2"
 )
@@ -56,7 +55,7 @@ func (c cloudStore) explainCloudError(ctx context.Context, action, credentials s
 		return err
 	}
 	explain := func(message, hint string) error { return &ops.Error{Message: message, Hint: hint, Cause: err} }
-	advice := token.Source{Variable: credentials, Kind: "key"}.AdviseReplacement()
+	advice := ops.TokenSource{Variable: credentials, Kind: "key"}.AdviseReplacement()
 	if refusal, ok := errors.AsType[*statusError](err); ok {
 		status := min(refusal.status, http.StatusInternalServerError)
 		if refusal.code == azureRefusedKeyCode {

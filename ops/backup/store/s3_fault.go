@@ -11,7 +11,6 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/amazon"
-	"github.com/dbbot/dbbot/ops/platform/token"
 
 	"github.com/minio/minio-go/v7"
 )
@@ -32,7 +31,7 @@ const (
 
 const sessionHint = "AWS_SESSION_TOKEN is valid only for some hours. With a profile, log in again."
 
-var s3KeySource = token.Source{Variable: amazon.KeyVariables, Kind: "access key"}
+var s3KeySource = ops.TokenSource{Variable: amazon.KeyVariables, Kind: "access key"}
 
 // s3ErrorTexts explains errors by errorCode. The reason that the server gave follows after each message.
 var s3ErrorTexts = ops.ErrorTexts[string]{

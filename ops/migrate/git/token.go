@@ -11,15 +11,14 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/platform/rest"
-	"github.com/dbbot/dbbot/ops/platform/token"
 )
 
 // DefaultTokenVariable has the token, unless the configuration names another variable.
 const DefaultTokenVariable = "GIT_TOKEN"
 
 // TokenSource says how people replace the token.
-func (c Config) TokenSource() token.Source {
-	source := token.Source{Variable: cmp.Or(c.TokenVariable, DefaultTokenVariable), IsAskedByInit: true}
+func (c Config) TokenSource() ops.TokenSource {
+	source := ops.TokenSource{Variable: cmp.Or(c.TokenVariable, DefaultTokenVariable), IsAskedByInit: true}
 	if link := c.FormatNewTokenLink(); link != "" {
 		source.Origin = "Select the repository in this form. An organization may have to approve the token. " + link
 	}

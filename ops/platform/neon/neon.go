@@ -16,7 +16,6 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/platform/rest"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
-	"github.com/dbbot/dbbot/ops/platform/token"
 
 	"golang.org/x/sync/errgroup"
 )
@@ -54,7 +53,7 @@ func New(c Config) *Branch {
 		service: rest.Service{
 			Name: "Neon", BaseURL: strings.TrimRight(cmp.Or(c.APIURL, DefaultAPIURL), "/"), Token: c.Token,
 			TokenHint:   "dbbot's operator must set a key for this project: a project key opens only its own project.",
-			TokenSource: token.Source{Variable: cmp.Or(c.TokenVariable, "NEON_API_KEY"), Kind: "API key"},
+			TokenSource: ops.TokenSource{Variable: cmp.Or(c.TokenVariable, "NEON_API_KEY"), Kind: "API key"},
 		},
 	}
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/dbbot/dbbot/ops/amazon"
 	"github.com/dbbot/dbbot/ops/platform/rest"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
-	"github.com/dbbot/dbbot/ops/platform/token"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"golang.org/x/sync/errgroup"
@@ -59,7 +58,7 @@ func New(c Config) *Server {
 			return amazon.SignRequest(c.Credentials, r, body, "rds", c.Region)
 		},
 		TokenHint:   "dbbot's IAM user or role needs the rights listed in the documentation of restore points.",
-		TokenSource: token.Source{Variable: cmp.Or(c.KeyVariables, amazon.KeyVariables), Kind: "access key"},
+		TokenSource: ops.TokenSource{Variable: cmp.Or(c.KeyVariables, amazon.KeyVariables), Kind: "access key"},
 	}}
 }
 

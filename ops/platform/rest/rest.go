@@ -22,7 +22,6 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
-	"github.com/dbbot/dbbot/ops/platform/token"
 )
 
 const (
@@ -48,7 +47,7 @@ type Service struct {
 	TokenHint   string     // a sentence: what to do if the token lacks a permission
 
 	// TokenSource is for the advice if the service does not accept the token. It is zero if the service needs none.
-	TokenSource token.Source
+	TokenSource ops.TokenSource
 
 	SignRequest func(r *http.Request, body []byte) error        // for services without a token; people see its *ops.Error unchanged
 	Pause       func(ctx context.Context, d time.Duration) bool // waits between two attempts; default: ops.Sleep

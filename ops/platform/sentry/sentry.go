@@ -17,7 +17,6 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/platform/rest"
-	"github.com/dbbot/dbbot/ops/platform/token"
 )
 
 // DefaultURL is the API for most organisations. Organisations with data in Europe use https://de.sentry.io.
@@ -52,7 +51,7 @@ func New(c Config) *Project {
 	service := rest.Service{
 		Name: "Sentry", BaseURL: strings.TrimRight(cmp.Or(c.URL, DefaultURL), "/"), Token: c.Token,
 		TokenHint: "The token needs event:read for the organization that owns the project.",
-		TokenSource: token.Source{
+		TokenSource: ops.TokenSource{
 			Variable: cmp.Or(c.TokenVariable, "SENTRY_AUTH_TOKEN"),
 			Origin:   "Create it in an internal integration with event:read.",
 		},

@@ -20,7 +20,6 @@ import (
 	"github.com/dbbot/dbbot/ops/platform/logsource"
 	"github.com/dbbot/dbbot/ops/platform/rest"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
-	"github.com/dbbot/dbbot/ops/platform/token"
 )
 
 // DefaultAPIURL is Supabase's own API.
@@ -66,7 +65,7 @@ func New(c Config) *Project {
 	service := rest.Service{
 		Name: "Supabase", BaseURL: strings.TrimRight(cmp.Or(c.APIURL, DefaultAPIURL), "/"), Token: c.Token,
 		TokenHint:   "The token must be for this project. " + permissionAdvice,
-		TokenSource: token.Source{Variable: cmp.Or(c.TokenVariable, "SUPABASE_ACCESS_TOKEN"), Origin: tokenOrigin},
+		TokenSource: ops.TokenSource{Variable: cmp.Or(c.TokenVariable, "SUPABASE_ACCESS_TOKEN"), Origin: tokenOrigin},
 	}
 	return &Project{
 		service: service, ref: url.PathEscape(c.ProjectRef), databases: c.Databases, waitTimes: cmp.Or(c.WaitTimes, defaultWaitTimes),

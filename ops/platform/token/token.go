@@ -1,5 +1,5 @@
-// Package token says how people replace the token of a service. For a repository and for Vercel, it also says when the
-// token expires, and what stops without it. Start with Source in source.go.
+// Package token says when a token for a repository or for Vercel expires, and what stops without it. Start with State
+// in token.go.
 //
 // Its tests are in cmd/dbbot/services.
 package token
@@ -7,6 +7,8 @@ package token
 import (
 	"slices"
 	"time"
+
+	"github.com/dbbot/dbbot/ops"
 )
 
 // WarningPeriod is how long before its expiry people are asked to replace a token.
@@ -14,7 +16,7 @@ const WarningPeriod = 7 * 24 * time.Hour
 
 // State is what a service has just said about a token.
 type State struct {
-	Source
+	ops.TokenSource
 
 	Service  string // GitHub, Vercel, or the host of another repository
 	Database string // the first one for which dbbot needs the token; may be empty

@@ -5,16 +5,16 @@ import (
 	"context"
 	"time"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/platform/rest"
-	"github.com/dbbot/dbbot/ops/platform/token"
 )
 
 // defaultTokenVariable has the token, unless the configuration names another variable.
 const defaultTokenVariable = "VERCEL_TOKEN"
 
 // TokenSource says how people replace the token.
-func (c Config) TokenSource() token.Source {
-	return token.Source{Variable: cmp.Or(c.TokenVariable, defaultTokenVariable), IsAskedByInit: true}
+func (c Config) TokenSource() ops.TokenSource {
+	return ops.TokenSource{Variable: cmp.Or(c.TokenVariable, defaultTokenVariable), IsAskedByInit: true}
 }
 
 // TryToken reads the project. expiresAt is zero if the token does not expire, or if Vercel does not tell.

@@ -1,12 +1,12 @@
-package token
+package ops
 
 import (
 	"cmp"
 	"strings"
 )
 
-// Source says where dbbot reads a token or key, and where people get a new one.
-type Source struct {
+// TokenSource says where dbbot reads a token or key, and where people get a new one.
+type TokenSource struct {
 	Variable string // such as GIT_TOKEN
 	Kind     string // what the service calls it; default: token
 	Origin   string // sentences that say where to create one; may be empty
@@ -15,7 +15,7 @@ type Source struct {
 }
 
 // AdviseReplacement is the advice for every token that a service does not accept, or that expires soon.
-func (s Source) AdviseReplacement() string {
+func (s TokenSource) AdviseReplacement() string {
 	advice := "Put a new " + cmp.Or(s.Kind, "token") + " into " + s.Variable + ", and restart dbbot."
 	if s.IsAskedByInit {
 		advice = "Run “dbbot init” on dbbot's server, which asks for a new token. If you set " + s.Variable +
