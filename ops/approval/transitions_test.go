@@ -42,7 +42,8 @@ func TestNewRequestIsApprovedIfNoOtherPersonIsNeeded(t *testing.T) {
 		"very short":   {short, time.Minute},
 	} {
 		m, err := approval.NewRequest(newDraft(tt.required), noon)
-		if err != nil || m.After.State != approval.Approved || m.Event != approval.EventRequested || !m.After.DecidedAt.Equal(noon) {
+		isApprovedWithoutVote := m.After.State == approval.Approved && m.Event == approval.EventRequested
+		if err != nil || !isApprovedWithoutVote || !m.After.DecidedAt.Equal(noon) {
 			t.Errorf("%s: %s, %s, decided %s, %v; want approved at noon",
 				name, m.Event, m.After.State, m.After.DecidedAt, err)
 		}

@@ -51,7 +51,9 @@ func (c ClientLogger) Printf(ctx context.Context, format string, v ...any) {
 	c.Logger.DebugContext(ctx, "Redis client: "+ops.Redact(fmt.Sprintf(format, v...)))
 }
 
-var loginHint = ops.TokenSource{Variable: "the Redis URL (REDIS_URL or redis.url)", Kind: "password"}.AdviseReplacement() +
+var passwordSource = ops.TokenSource{Variable: "the Redis URL (REDIS_URL or redis.url)", Kind: "password"}
+
+var loginHint = passwordSource.AdviseReplacement() +
 	" With Sentinels, the part before @ is theirs. The parameters username and password are for Redis."
 
 // errorTexts explains errors by replyWords and ops.ConnectionFailureCode.
