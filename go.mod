@@ -20,7 +20,6 @@ require (
 	github.com/chromedp/chromedp v0.24.8 // tests: the workspace's page in a real browser
 	github.com/coder/websocket v1.8.16 // Socket Mode, both ends: our own loop and the local workspace
 	github.com/creack/pty v1.1.24 // tests: a real terminal for dbbot init
-	github.com/go-analyze/charts v0.6.4 // the canvas and the letters of the pictures of /db trend
 	github.com/go-redis/redis_rate/v10 v10.0.1 // the rate limit that replicas share (GCRA in Redis)
 	github.com/golang-migrate/migrate/v4 v4.20.1 // migration files and their state table
 	github.com/google/uuid v1.6.0 // the ids of rows in the history table of Prisma
@@ -75,10 +74,8 @@ require (
 	github.com/aws/aws-sdk-go-v2/service/sts v1.57.2 // indirect
 	github.com/beorn7/perks v1.0.1 // indirect
 	github.com/dustin/go-humanize v1.0.1 // indirect
-	github.com/go-analyze/bulk v0.1.6 // indirect
 	github.com/go-json-experiment/json v0.0.0-20260213210345-44df1a37e875 // indirect
 	github.com/golang-jwt/jwt/v5 v5.4.0 // indirect
-	github.com/golang/freetype v0.0.0-20170609003504-e2365dfdc4a0 // indirect
 	github.com/google/jsonschema-go v0.4.3 // indirect
 	github.com/gorilla/mux v1.8.1 // indirect
 	github.com/gorilla/websocket v1.5.3 // indirect

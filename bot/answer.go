@@ -5,14 +5,10 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
-	"errors"
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/bot/chat"
-	"github.com/dbbot/dbbot/bot/picture"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
@@ -180,6 +176,10 @@ func (i *interaction) buildSharedPost(_ string, response storedAnswer) (chat.Pos
 	return i.storeAnswer(newToken(), response), nil
 }
 
+func (i *interaction) shareInChannel(ctx context.Context, _ ops.PersonID, to chat.Location, post chat.Post) error {
+	return i.bot.Responder.ShareInChannel(ctx, to, post)
+}
+
 func refuseUnknownButton(string, storedAnswer) (chat.Post, error) {
 	return chat.Post{}, errUnknownButton
 }
@@ -247,130 +247,4 @@ func appendMessageLink(text answer.Text, message chat.MessageLocation, label str
 func fileUploadError(err error) error {
 	const alternative = "In a terminal, you can run dbbot ask --json with the same words."
 	return &outcomeError{outcomeFailed, explainUploadError(err, alternative)}
-}
-
-const (
-	// chartUploadTimeout is for drawing and uploading the pictures of one answer. It begins when the person has the answer.
-	chartUploadTimeout = 20 * time.Second
-	maxChartPictures   = 10
-)
-
-// chartUpload draws the charts of an answer and attaches them as pictures after the answer is sent, so that nobody waits for them. A
-// message that is private in a channel has no thread; its pictures go into the person's direct messages with dbbot.
-type chartUpload struct {
-	*interaction
-	view      answer.View
-	charts    []answer.Chart
-	thread    chat.MessageLocation // empty if no message with a thread was posted
-	isPrivate bool                 // only one person sees the answer
-}
-
-// sendPrivateAnswerBeforeCharts replies privately. In direct messages with dbbot, it posts an answer with charts as a normal message instead,
-// because only a normal message has a thread for the pictures.
-func (c *chartUpload) sendPrivateAnswerBeforeCharts(
-	ctx context.Context, who ops.PersonID, to chat.Location, post chat.Post,
-) error {
-	c.collectCharts(post)
-	if len(c.charts) > 0 && to.IsDirectMessage && c.waitingMessage == nil {
-		directMessages := to
-		directMessages.Channel = who.User // to.Channel may be a conversation between two people
-		if c.postAndRememberThread(ctx, directMessages, post) == nil {
-			return nil
-		}
-	}
-	c.isPrivate = true
-	return c.replyPrivately(ctx, who, to, post)
-}
-
-// shareAnswerBeforeCharts posts an answer with charts as a normal message, which has a thread for the pictures. If dbbot is no member of the channel,
-// only ShareInChannel works, and the pictures are left out.
-func (c *chartUpload) shareAnswerBeforeCharts(
-	ctx context.Context, _ ops.PersonID, to chat.Location, post chat.Post,
-) error {
-	c.collectCharts(post)
-	if len(c.charts) > 0 {
-		err := c.postAndRememberThread(ctx, to, post)
-		if err == nil {
-			return nil
-		}
-		if errors.Is(err, chat.ErrOutcomeUnknown) {
-			c.charts = nil
-			return &ops.Error{
-				Message: "Slack did not say whether the message was posted.", Hint: "Check the channel before you share it again.", Cause: err,
-			}
-		}
-	}
-	return c.bot.Responder.ShareInChannel(ctx, to, post)
-}
-
-func (c *chartUpload) collectCharts(post chat.Post) {
-	view := post.View
-	if post.FullView != nil {
-		view = *post.FullView
-	}
-	if c.bot.Messenger != nil {
-		c.view, c.charts = view, answer.ChartsToDraw(view)
-		c.charts = c.charts[:min(len(c.charts), maxChartPictures)]
-	}
-}
-
-func (c *chartUpload) postAndRememberThread(ctx context.Context, to chat.Location, post chat.Post) error {
-	destination := chat.Destination{Channel: to.Channel, Thread: to.Thread}
-	message, err := c.bot.Messenger.PostMessage(ctx, destination, ops.NewReference(), post)
-	if err != nil {
-		return err
-	}
-	message.Timestamp = cmp.Or(to.Thread, message.Timestamp)
-	c.thread = message
-	return nil
-}
-
-// postChartsAfterAnswer draws and uploads the pictures. After a private answer, it tells the person where they are. If it fails, the person is told,
-// too.
-func (c *chartUpload) postChartsAfterAnswer() {
-	if c.err != nil || len(c.charts) == 0 {
-		return
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.baseCtx), chartUploadTimeout)
-	defer cancel()
-	reply, err := catchPanicWithResult(c.log, func() (answer.Text, error) { return c.drawAndUpload(ctx) })
-	if err != nil {
-		c.log.Warn("charts were not uploaded", "error", errorForLog(err))
-		reply = answer.PlainText("dbbot could not upload the charts. The numbers above are complete.")
-	}
-	if len(reply) > 0 {
-		c.sendView(c.bot.Responder.ReplyPrivately, answer.View{Lead: reply})
-	}
-}
-
-var errNoThread = errors.New("the shared message has no known thread, because dbbot is not in the channel")
-
-// drawAndUpload returns what to tell the person; nil if the pictures are in the thread of the answer.
-func (c *chartUpload) drawAndUpload(ctx context.Context) (reply answer.Text, err error) {
-	if c.thread.Timestamp == "" && !c.isPrivate {
-		return nil, errNoThread
-	}
-	pictures := make([]chat.Attachment, len(c.charts))
-	for i, chart := range c.charts {
-		name := strings.ReplaceAll(strings.ToLower(ops.PrintableName(chart.Title)), " ", "-")
-		pictures[i] = chat.Attachment{
-			Name:    name + ".png",
-			Title:   chart.Title,
-			AltText: chart.Title + ": " + chart.DescribeFirstLine(),
-		}
-		pictures[i].Content, err = picture.Draw(chart)
-		if err != nil {
-			return nil, err
-		}
-	}
-	if c.isPrivate {
-		c.thread, err = c.postToDirectMessages(ctx, answer.View{Title: c.view.Title, Lead: c.view.Lead})
-		if err != nil {
-			return nil, err
-		}
-		reply = answer.PlainText(fmt.Sprintf("%s with all data points %s in your direct messages with dbbot.",
-			ops.FormatCount(len(pictures), "picture"), ops.Plural(len(pictures), "is", "are")))
-		reply = appendMessageLink(reply, c.thread, "Open them")
-	}
-	return reply, c.bot.Messenger.AttachFiles(ctx, c.thread, pictures...)
 }

@@ -2,7 +2,7 @@
 //
 //	question.go     answers a question: parse, check permissions, read, reply
 //	waiting.go      waits for a question or a plan, and shows people what dbbot has so far
-//	answer.go       the buttons of an answer: refresh, share, details, CSV; also the pictures of charts
+//	answer.go       the buttons of an answer: refresh, share, details, CSV
 //	change.go       turns a Change into a request: check permissions, plan, store
 //	offer.go        the message about merged migrations, until it becomes the card of their request
 //	decide.go       the buttons of a request: approve, reject, withdraw, cancel, and their forms
@@ -44,9 +44,8 @@
 //
 // Before the card, commands/migrations/plan.go asks ops/review what the files will do.
 //
-// Below this package, chat has the types of messages and forms, picture draws charts, blockkit converts messages, slack
-// connects to Slack, agent serves coding agents, and clock starts work on a schedule. workspace is a local Slack for
-// tests and demos.
+// Below this package, chat has the types of messages and forms, blockkit converts messages, slack connects to Slack,
+// agent serves coding agents, and clock starts work on a schedule. workspace is a local Slack for tests and demos.
 package bot
 
 import (
@@ -103,8 +102,6 @@ func (b *Bot) CountAnswers() (answering int, answered int64) {
 func (b *Bot) AnswerQuestionPrivately(ctx context.Context, in Invocation) {
 	r := b.newInteraction(ctx, "command", in.Who, in.Location, in.ReceivedAt)
 	r.sendWaitingMessage, r.canSendFiles = r.replyWhileWaiting, b.Messenger != nil
-	charts := &chartUpload{interaction: r}
-	defer charts.postChartsAfterAnswer() // runs after the answer is sent and counted
 	defer r.finishAndLog()
 
 	r.buildAndSend(func() (chat.Post, error) {
@@ -112,7 +109,7 @@ func (b *Bot) AnswerQuestionPrivately(ctx context.Context, in Invocation) {
 			return chat.Post{}, err
 		}
 		return r.buildPrivateAnswer(&in)
-	}, charts.sendPrivateAnswerBeforeCharts, r.replyPrivately)
+	}, r.replyPrivately, r.replyPrivately)
 }
 
 // buildPrivateAnswer runs a question, and stores its answer for its buttons.
@@ -137,8 +134,6 @@ func (b *Bot) HandleAnswerButton(ctx context.Context, in Click) {
 		return
 	}
 	r := b.newInteraction(ctx, "click", in.Who, in.Location, in.ReceivedAt)
-	charts := &chartUpload{interaction: r}
-	defer charts.postChartsAfterAnswer()
 	defer r.finishAndLog()
 
 	press, send := refuseUnknownButton, sendFunc(b.Responder.ReplaceMessage)
@@ -150,7 +145,8 @@ func (b *Bot) HandleAnswerButton(ctx context.Context, in Click) {
 	case strings.EqualFold(in.Button, answer.FewerDetails):
 		press = r.collapseAnswer
 	case strings.EqualFold(in.Button, answer.Share):
-		press, send = r.buildSharedPost, charts.shareAnswerBeforeCharts
+		press = r.buildSharedPost
+		send = r.shareInChannel
 	case strings.EqualFold(in.Button, answer.CSV):
 		press, send = r.uploadTablesAsCSV, b.Responder.ReplyPrivately
 	}

@@ -10,8 +10,7 @@ import (
 	"github.com/slack-go/slack"
 )
 
-// drawChart draws a chart as a line of text. For the first two charts of a message, Slack's chart block follows. For
-// other charts, the bot can post pictures in a thread.
+// drawChart draws a chart as a line of text. For the first two charts of a message, Slack's chart block follows.
 func (p *page) drawChart(c *answer.Chart, reservedCharacters int) {
 	section := chartAsSection(c)
 	block, size := barChartOfFirstLine(c)

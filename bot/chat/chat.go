@@ -37,7 +37,6 @@ type Form struct {
 type Attachment struct {
 	Name    string // with its extension, which names the type
 	Title   string
-	AltText string // describes a picture to people who cannot see it
 	Content []byte
 
 	// Stream replaces Content for a large file. It has StreamSize bytes, and is read once.

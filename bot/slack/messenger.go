@@ -133,7 +133,8 @@ func (c *Client) uploadUnsharedFile(ctx context.Context, file chat.Attachment) (
 	ctx, cancel := context.WithTimeout(ctx, messageTimeout+transferTime)
 	defer cancel()
 	upload, err := c.web.GetUploadURLExternalContext(ctx, slackgo.GetUploadURLExternalParameters{
-		FileName: file.Name, FileSize: size, AltTxt: ops.Printable(file.AltText, maxAltTextLength),
+		FileName: file.Name,
+		FileSize: size,
 	})
 	err = checkResponse("files.getUploadURLExternal", err, err == nil && upload.FileID != "", "the answer names no file")
 	if err != nil {
@@ -151,9 +152,6 @@ func (c *Client) uploadUnsharedFile(ctx context.Context, file chat.Attachment) (
 
 // minUploadBytesPerSecond gives 50 MB three minutes.
 const minUploadBytesPerSecond = 300_000
-
-// maxAltTextLength is Slack's limit, in characters.
-const maxAltTextLength = 1000
 
 // hideUploadURL removes the upload URL from an error, because everybody who has the URL can upload.
 func hideUploadURL(address string, err error) error {

@@ -88,8 +88,7 @@ func (c Chart) Range() (low, high float64, ok bool) {
 	return low, high, ok
 }
 
-// DescribeFirstLine summarizes the first line: "34 now, 40 usable, lowest 12, highest 38 at 14:20". It omits the present value of a TextOnly
-// chart, because the message around the chart shows it.
+// DescribeFirstLine summarizes the first line: "34 now, 40 usable, lowest 12, highest 38 at 14:20".
 func (c Chart) DescribeFirstLine() string {
 	firstLine := c.Lines[:min(1, len(c.Lines))]
 	low, high, ok := Chart{Lines: firstLine}.Range()
@@ -101,7 +100,7 @@ func (c Chart) DescribeFirstLine() string {
 		low, high = min(low, *c.Latest), max(high, *c.Latest)
 	}
 	switch {
-	case c.TextOnly:
+	case c.OmitsLatest:
 	case c.Latest != nil:
 		parts = append(parts, c.Unit.Format(*c.Latest)+" now")
 	default:
@@ -112,7 +111,7 @@ func (c Chart) DescribeFirstLine() string {
 	}
 	if c.Unit.Format(low) == c.Unit.Format(high) {
 		value := "the same"
-		if c.TextOnly || c.Latest == nil {
+		if c.OmitsLatest || c.Latest == nil {
 			value = c.Unit.Format(high)
 		}
 		return strings.Join(append(parts, value+" all the time"), ", ")
@@ -204,14 +203,4 @@ func (c Chart) firstLineSparkline() string {
 		}
 	}
 	return b.String()
-}
-
-// ChartsToDraw returns the charts of a view that have a picture.
-func ChartsToDraw(v View) (charts []Chart) {
-	for _, part := range v.Parts {
-		if part.Chart != nil && !part.Chart.TextOnly {
-			charts = append(charts, *part.Chart)
-		}
-	}
-	return charts
 }

@@ -278,7 +278,7 @@ type Chart struct {
 	Limit          *ChartLimit   `json:",omitempty"`
 	ShowsPeaks     bool          `json:"Peaks"` // each point is the highest value of its interval, otherwise the mean
 	AxisFromLowest bool          `json:"Near"`  // the axis begins near the lowest value, to show small changes of a large figure
-	TextOnly       bool          `json:"Small"` // only messages show this chart, as text; there is no picture
+	OmitsLatest    bool          `json:"Small"` // the message around the chart has the present value
 }
 
 // ChartLine is one line of a chart. A nil point is a gap: dbbot has no reading, for example because the database was down.

@@ -241,6 +241,12 @@ var TrendInfo = declare(CommandInfo{
 			Name: "hours", Kind: HoursArg, Optional: true,
 			Hint: "how far back, for example 24, 7d or 2w. Default: 24 hours, at most 400d",
 		},
+		{
+			Name:     "chart",
+			Kind:     NamedArg,
+			Optional: true,
+			Hint:     "chart=size, statements, blocked, cache or lag. Default: connections and transactions",
+		},
 	},
 })
 

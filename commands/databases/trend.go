@@ -20,29 +20,61 @@ const (
 )
 
 func TrendsCommand(trends TrendReader) command.Command {
-	return command.QuestionCommand(command.Question[time.Duration]{
+	return command.QuestionCommand(command.Question[trendQuestion]{
 		CommandInfo: command.TrendInfo,
-		Parse: func(v command.Values) (time.Duration, []ops.Target, error) {
-			n, isGiven := v.Number("hours")
-			if !isGiven {
-				n = defaultTrendHours
-			}
-			if n > maxTrendHours {
-				return 0, nil, &ops.Error{Message: "dbbot keeps 400 days.", Hint: "Use 400d or less."}
-			}
-			return time.Duration(n) * time.Hour, v.Databases(), nil
-		},
-		Answer: func(ctx context.Context, asker command.Asker, period time.Duration, targets []ops.Target) (answer.View, error) {
+		Parse:       parseTrendQuestion,
+		Answer: func(
+			ctx context.Context, asker command.Asker, question trendQuestion, targets []ops.Target,
+		) (answer.View, error) {
 			if trends == nil {
 				return answer.View{}, command.ErrNoTrends
 			}
-			history, err := trends.ReadHistory(ctx, targets[0].Database, period)
+			history, err := trends.ReadHistory(ctx, targets[0].Database, question.period)
 			if err != nil {
 				return answer.View{}, err
 			}
-			return databaseTrend{targets[0], period, history, asker.Person.TimeZone}.view(), nil
+			found := databaseTrend{targets[0], question.period, history, asker.Person.TimeZone}
+			return found.view(question.chartID), nil
 		},
 	})
+}
+
+type trendQuestion struct {
+	period  time.Duration
+	chartID string // empty for the main charts
+}
+
+// chartIDs has the words with which people ask for a chart.
+var chartIDs = map[string]string{
+	"connections":  "connections",
+	"transactions": "transactions",
+	"statements":   "statement_time",
+	"blocked":      "blocking",
+	"cache":        "cache_hit_ratio",
+	"size":         "size",
+	"lag":          "replication_lag",
+}
+
+const otherChartsText = "For more, add chart=size, chart=statements, chart=blocked, chart=cache or chart=lag."
+
+func parseTrendQuestion(v command.Values) (trendQuestion, []ops.Target, error) {
+	hours, isGiven := v.Number("hours")
+	if !isGiven {
+		hours = defaultTrendHours
+	}
+	if hours > maxTrendHours {
+		return trendQuestion{}, nil, &ops.Error{Message: "dbbot keeps 400 days.", Hint: "Use 400d or less."}
+	}
+
+	word := v.Word("chart")
+	chartID, isKnown := chartIDs[strings.ToLower(word)]
+	if word != "" && !isKnown {
+		return trendQuestion{}, nil, &ops.Error{
+			Message: fmt.Sprintf("There is no chart called “%s”.", answer.ShortName(word)),
+			Hint:    otherChartsText,
+		}
+	}
+	return trendQuestion{period: time.Duration(hours) * time.Hour, chartID: chartID}, v.Databases(), nil
 }
 
 // databaseTrend is the history of one database, shown in the asker's time zone.
@@ -53,7 +85,7 @@ type databaseTrend struct {
 	timeZone string
 }
 
-func (d databaseTrend) view() answer.View {
+func (d databaseTrend) view(chartID string) answer.View {
 	database := answer.ShortName(d.target.Database)
 	view := answer.View{Title: fmt.Sprintf("%s, the last %s", database, answer.PeriodText(d.lookBack)), Buttons: answer.RefreshAndShareButtons()}
 	if len(d.Points) == 0 {
@@ -66,7 +98,11 @@ func (d databaseTrend) view() answer.View {
 		view.Short.Lead, view.Short.Notes = answer.PlainText("dbbot collects data every minute while it runs. Try again soon."), view.Notes
 		return view
 	}
-	view.Lead, view.Short = answer.PlainText(d.summarizeTrend()), d.shortAnswer()
+	view.Lead = answer.PlainText(d.summarizeTrend())
+	view.Short = d.shortAnswer()
+	if chartID != "" {
+		view.Short = d.buildChartAnswer(chartID)
+	}
 	var emptyCharts []string
 	for _, c := range d.charts() {
 		if _, _, hasValues := c.Range(); hasValues {
@@ -101,12 +137,29 @@ func (d databaseTrend) shortAnswer() *answer.View {
 		answer.JoinNonEmpty(" ", d.describeConnections(), d.describeNotableGrowth(), d.describeUnusualThroughput(), d.describeDeadlocks()))
 
 	short.Parts = d.mainCharts()
+	short.Notes = []answer.Text{d.describeSource(), answer.PlainText(otherChartsText)}
+	return short
+}
+
+// buildChartAnswer shows the one chart that the question names.
+func (d databaseTrend) buildChartAnswer(chartID string) *answer.View {
+	chart, _ := ops.Find(d.charts(), func(c answer.Chart) bool { return c.ID == chartID })
+	database := answer.ShortName(d.target.Database)
+	title := fmt.Sprintf("%s: %s, the last %s", chart.Title, database, answer.PeriodText(d.lookBack))
+
+	short := answer.NewShort(ops.NoSeverity, title)
+	short.Parts = []answer.Part{{Chart: &chart}}
+	short.Notes = []answer.Text{d.describeSource()}
+	return short
+}
+
+func (d databaseTrend) describeSource() answer.Text {
+	database := answer.ShortName(d.target.Database)
 	note := answer.PlainText(answer.JoinNonEmpty(" · ", database, answer.ShortName(d.target.Environment)))
 	if d.beginsLate() {
 		note = answer.Textf("%v · data since %v", note, answer.MomentSpan(d.OldestSampleAt))
 	}
-	short.Notes = []answer.Text{note}
-	return short
+	return note
 }
 
 // beginsLate reports whether dbbot has no samples for the beginning of the period.
@@ -118,7 +171,7 @@ func (d databaseTrend) beginsLate() bool {
 func (d databaseTrend) mainCharts() (parts []answer.Part) {
 	for _, c := range d.charts()[:2] {
 		if _, _, hasValues := c.Range(); hasValues {
-			c.TextOnly = true
+			c.OmitsLatest = true
 			parts = append(parts, answer.Part{Chart: &c})
 		}
 	}

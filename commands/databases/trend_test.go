@@ -64,7 +64,8 @@ func TestTrendSummarizesAndChartsRequestedPeriod(t *testing.T) {
 			t.Errorf("want %q, got:\n%s", words, text)
 		}
 	}
-	if c := answer.ChartsToDraw(v)[0]; c.Lines[0].Points[40] != nil || c.Lines[0].Points[39] == nil || len(c.Lines[0].Points) != 96 {
+	c := v.Parts[0].Chart
+	if c.Lines[0].Points[40] != nil || c.Lines[0].Points[39] == nil || len(c.Lines[0].Points) != 96 {
 		t.Errorf("got %d points, want 96 with a gap while the database was down", len(c.Lines[0].Points))
 	}
 
@@ -86,11 +87,32 @@ func TestTrendSummarizesAndChartsRequestedPeriod(t *testing.T) {
 	}
 }
 
+func TestTrendShowsChartThatIsNamed(t *testing.T) {
+	tools := Tools{Targets: ShopTargets, Trends: &FakeTrends{History: dayOfSamples()}}
+	for words, want := range map[string]string{
+		"trend orders":                    "Connections, Transactions",
+		"trend orders chart=size":         "Size",
+		"trend chart=SIZE orders 7d":      "Size",
+		"charts chart=connections orders": "Connections",
+		"trend orders chart=transactions": "Transactions",
+		"trend orders 2w chart=lag":       "Replication lag",
+		"trend chart=cache orders":        "Cache hit ratio",
+		"trend chart=blocked orders":      "Blocked sessions and long transactions",
+		"trend chart=statements orders":   "Time in statements a second",
+	} {
+		parts := Ask(t, tools, Ana, words).Short.Parts
+		titles := ops.Map(parts, func(p answer.Part) string { return p.Chart.Title })
+		if got := strings.Join(titles, ", "); got != want {
+			t.Errorf("%s: charts = %s, want %s", words, got, want)
+		}
+	}
+}
+
 // A status has charts if there are samples. If the samples cannot be read, only the charts are missing.
 func TestStatusHasChartsOnlyIfSamplesExist(t *testing.T) {
 	tools := Tools{Trends: &FakeTrends{History: dayOfSamples()}}
 	parts := tools.StatusCharts(t.Context(), command.Asker{}, ops.Target{Database: "orders"})
-	if len(parts) != 2 || !parts[0].Chart.TextOnly || parts[1].Chart.Title != "Transactions" {
+	if len(parts) != 2 || !parts[0].Chart.OmitsLatest || parts[1].Chart.Title != "Transactions" {
 		t.Errorf("got %d parts, want 2 charts", len(parts))
 	}
 	for _, d := range []*FakeTrends{{Err: errors.New("away")}, {}} {
