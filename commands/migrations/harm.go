@@ -28,7 +28,8 @@ func (m migrationPreview) harmParagraphs(asker command.Asker) (paragraphs []*ans
 	})
 
 	for i, h := range harms {
-		standsAlone := i < maxShownRisks && (h.Kind == harm.Fails || h.Kind == harm.ChangesAccess)
+		isFailure := h.Kind == harm.Fails || h.Detector == harm.Statements
+		standsAlone := i < maxShownRisks && (isFailure || h.Kind == harm.ChangesAccess)
 		if i == 0 || standsAlone || h.Kind != harms[i-1].Kind || h.Level != harms[i-1].Level {
 			paragraphs = append(paragraphs, answer.Paragraph(h.Level))
 		}
@@ -37,6 +38,9 @@ func (m migrationPreview) harmParagraphs(asker command.Asker) (paragraphs []*ans
 		paragraph.Lines = append(paragraph.Lines, m.describeHarm(h)...)
 		if h.Kind == harm.Fails {
 			paragraph.Subject += formatFailureSubject(h.Finding.Step, h.Finding.Statement)
+		}
+		if h.Detector == harm.Statements || h.Detector == harm.Probes {
+			paragraph.ID = requests.FailingStatementsSectionID
 		}
 		if h.Finding.Holder != nil {
 			paragraph.Buttons = m.endLockHolderButtons(asker)

@@ -242,7 +242,7 @@ func TestCardNamesEachErrorOnceAndDetailsHaveAllStatements(t *testing.T) {
 	if !strings.Contains(details, "SELECT rare") || !strings.Contains(details, "SELECT usual") {
 		t.Errorf("got\n%s\nwant all statements", details)
 	}
-	if !strings.Contains(card, "Data will be lost.") || !strings.Contains(card, "and 2 others will fail") {
+	if !strings.Contains(card, "Data will be lost.") || !strings.Contains(card, "3 live statements will fail") {
 		t.Errorf("got\n%s\nwant the loss, and the number of statements", card)
 	}
 }

@@ -36,11 +36,18 @@ func (m migrationPreview) liveStatementsSection(report compare.Report) *answer.S
 	checked, total := m.countLiveStatements(report)
 	all := ops.FormatCount(total, "live statement")
 	lines := []answer.Text{answer.Textf("%d of %s checked, %s.", checked, all, result)}
-	for _, s := range m.LiveFailures {
-		lines = append(lines, describeFailingStatements(s))
+	failing := slices.SortedStableFunc(slices.Values(m.LiveFailures), compareMostCalledFirst)
+	for _, group := range ops.GroupBy(failing, compare.LiveStatement.IdentifyFailure) {
+		lines = append(lines, describeFailingStatements(group...))
+		for _, s := range group[1:] {
+			line := answer.Textf("Fails for the same cause: %v (%v).", statementSpan(s), describeUsage(s))
+			lines = append(lines, line)
+		}
 	}
 	return fillSection(section, lines)
 }
+
+func compareMostCalledFirst(a, b compare.LiveStatement) int { return cmp.Compare(b.Calls, a.Calls) }
 
 func (m migrationPreview) countLiveStatements(report compare.Report) (checked, total int) {
 	s, earlier := report.Statements, len(m.EarlierFailures)
@@ -89,7 +96,7 @@ func (m migrationPreview) earlierStatementsSection() *answer.Section {
 		return nil
 	}
 
-	slices.SortStableFunc(failing, func(a, b compare.LiveStatement) int { return cmp.Compare(b.Calls, a.Calls) })
+	slices.SortStableFunc(failing, compareMostCalledFirst)
 	lines := ops.Map(ops.GroupBy(failing, compare.LiveStatement.IdentifyFailure), describeEarlierStatements)
 	lines = answer.TruncateLines(maxLines, lines, moreInDetails)
 	return answer.Paragraph(ops.NoSeverity, append(lines, m.adviseOnEarlierStatements(failing))...)
@@ -156,12 +163,14 @@ func (m migrationPreview) uncheckedValuesSection(severity ops.Severity, restrict
 	return fillSection(section, append(lines, restrictions...))
 }
 
-// describeFailingStatements shows the first of the statements that fail for the same cause, and counts the others.
+// describeFailingStatements says how many statements fail for the same cause, and shows the first one.
 func describeFailingStatements(statements ...compare.LiveStatement) answer.Text {
 	s := statements[0]
-	others := countOthers(statements)
+	consequence := ops.FormatCount(len(statements), "live statement") + " will fail:"
 	reason := formatServerError(s.Error.Message, s.Error.Code)
-	return answer.Textf("%v (%v)%s will fail: %s.", statementSpan(s), describeUsage(s), others, reason)
+	introduction := ops.Plural(len(statements), "It is", "The most frequent is")
+	text := answer.Textf("%s. %s %v (%v).", reason, introduction, statementSpan(s), describeUsage(s))
+	return answer.Figure(consequence, text)
 }
 
 func countOthers(statements []compare.LiveStatement) string {

@@ -37,10 +37,10 @@ func TestCardSaysWhenFailingStatementWasLastCalled(t *testing.T) {
 		wantText   string // TIME is that of the reading
 	}{
 		"stopped":    {48 * time.Hour, 0, nil, ops.OK, "(web, no call since TIME) would fail: column"},
-		"paused":     {3 * time.Hour, 0, nil, ops.Warning, "(web, no call since TIME) will fail"},
-		"sent":       {time.Hour, 9, nil, ops.Warning, "(web, 40 calls a minute, last call TIME or later) will fail"},
-		"just read":  {time.Second, 0, nil, ops.Warning, "(web, 40 calls a minute) will fail"},
-		"unreadable": {48 * time.Hour, 0, errors.New("down"), ops.Warning, "(web, 40 calls a minute) will fail"},
+		"paused":     {3 * time.Hour, 0, nil, ops.Warning, "(web, no call since TIME)."},
+		"sent":       {time.Hour, 9, nil, ops.Warning, "(web, 40 calls a minute, last call TIME or later)."},
+		"just read":  {time.Second, 0, nil, ops.Warning, "(web, 40 calls a minute)."},
+		"unreadable": {48 * time.Hour, 0, errors.New("down"), ops.Warning, "(web, 40 calls a minute)."},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newComparedFixture(t, "SELECT 1;", compare.Report{Statements: compare.StatementReport{

@@ -235,6 +235,8 @@ const (
 	LockAdviceSectionID = "lock_advice"
 	// ChangesSectionID marks what a plan changes. In its short form, that follows the warnings and their advice.
 	ChangesSectionID = "what_changes"
+	// FailingStatementsSectionID marks statements of the application that will fail. They always keep their colour.
+	FailingStatementsSectionID = "failing_statements"
 )
 
 // addPlan adds the short form of a plan, and the result of its rehearsal on rows. A problem of the rehearsal comes

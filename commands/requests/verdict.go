@@ -54,13 +54,18 @@ func findWorstSection(parts []answer.Part) (worst *answer.Section) {
 	return worst
 }
 
-// keepOneColour leaves the colour only on the worst problems. Without a problem, the first good news keeps it.
+// keepOneColour leaves the colour only on the worst problems, and on statements that will fail. Without a problem, the
+// first good news keeps it.
 func keepOneColour(card *answer.View) {
 	worst := findWorstSection(card.Parts)
 	card.Parts = slices.Clone(card.Parts)
 	for i, part := range card.Parts {
-		isWorstProblem := severityOf(part.Section) == severityOf(worst) && severityOf(worst) > ops.OK
-		if part.Section != nil && part.Section.IsParagraph && part.Section != worst && !isWorstProblem {
+		if part.Section == nil || !part.Section.IsParagraph || part.Section.ID == FailingStatementsSectionID {
+			continue
+		}
+
+		isWorstProblem := part.Section.Severity == severityOf(worst) && severityOf(worst) > ops.OK
+		if part.Section != worst && !isWorstProblem {
 			plain := *part.Section
 			plain.Severity = ops.NoSeverity
 			card.Parts[i].Section = &plain

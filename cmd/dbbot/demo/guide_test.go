@@ -237,7 +237,8 @@ func (b *browserPage) pressAction(outcome string) {
 // expectEvidenceOfMistake checks the facts on a card: the lost values, the failing statement and the safe way.
 func (b *browserPage) expectEvidenceOfMistake(card string) {
 	b.Helper()
-	b.expectText(card, `600 values`, `UPDATE products SET stock`, `SELECT stock AS in_stock`)
+	b.expectText(card, `600 values`, `🟠\s*1 live statement will fail`, `UPDATE products SET stock`,
+		`SELECT stock AS in_stock`)
 }
 
 func (b *browserPage) expectAllStatementsChecked(plan string) {
