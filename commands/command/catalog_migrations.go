@@ -127,8 +127,13 @@ var MigratePlanInfo = declare(CommandInfo{
 	Path: "migrate plan", Chapter: "Migrations", Risk: ops.RiskRead, ButtonText: "Show migration plan",
 	Summary: "what migrate up would do: the SQL, its locks, lost data",
 	Example: "migrate plan shop", Needs: NeedsMigrations,
-	Args: []Arg{pendingCountArg, UpToVersionArg, UnmergedChangeArg, RequiredDatabaseArg},
+	Args: []Arg{pendingCountArg, UpToVersionArg, UnmergedChangeArg, RequiredDatabaseArg, OmitArg},
 })
+
+// OmitArg is set to OmitCard by the button below a card, so that the plan does not repeat that card.
+var OmitArg = Arg{Name: "omit", Kind: NamedArg, Hint: "what the asker has read already. Buttons fill this in"}
+
+const OmitCard = "card"
 
 var MigrateResolveInfo = declare(CommandInfo{
 	Path: "migrate resolve", Chapter: "Migrations", Risk: ops.RiskDestroy, Effect: EditsMigrationHistory,

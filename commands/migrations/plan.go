@@ -18,17 +18,26 @@ import (
 	"github.com/dbbot/dbbot/ops/trend"
 )
 
+type planQuestion struct {
+	wanted    wantedSteps
+	omitsCard bool // the asker has pressed the button below a card with this plan
+}
+
 // PlanCommand shows what migrate up would do, without creating a request.
 func PlanCommand(t Tools) command.Command {
 	var sharedPlans singleflight.Group // planning a large file takes much memory, so concurrent askers share one plan
-	return command.QuestionCommand(command.Question[wantedSteps]{
+	return command.QuestionCommand(command.Question[planQuestion]{
 		CommandInfo: command.MigratePlanInfo,
-		Parse: func(v command.Values) (wantedSteps, []ops.Target, error) {
+		Parse: func(v command.Values) (planQuestion, []ops.Target, error) {
 			wanted, target, err := parseUp(v)
 			wanted.revision = v.Word(command.UnmergedChangeArg.Name)
-			return wanted, []ops.Target{target}, err
+			omitsCard := v.Word(command.OmitArg.Name) == command.OmitCard
+			return planQuestion{wanted: wanted, omitsCard: omitsCard}, []ops.Target{target}, err
 		},
-		Answer: func(ctx context.Context, asker command.Asker, wanted wantedSteps, targets []ops.Target) (answer.View, error) {
+		Answer: func(
+			ctx context.Context, asker command.Asker, question planQuestion, targets []ops.Target,
+		) (answer.View, error) {
+			wanted := question.wanted
 			mayMigrate := asker.IsAllowed(ops.RiskChange, targets[0])
 			wanted.skipsRehearsal = !mayMigrate && !asker.AtTerminal // the operator has the passwords anyway
 			preview := func() (any, error) { return t.previewAndRehearseMigration(ctx, wanted, ops.RiskChange, planUpSteps) }
@@ -53,6 +62,9 @@ func PlanCommand(t Tools) command.Command {
 				}
 				view.Buttons = append([]answer.Button{migrateUp}, view.Buttons...)
 				view.Short.Buttons = []answer.Button{migrateUp}
+			}
+			if question.omitsCard {
+				view.Short = a.buildSupplementView()
 			}
 			return view, nil
 		},

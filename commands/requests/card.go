@@ -60,7 +60,10 @@ func OfferView(draft approval.Request, whoDecides answer.Text) answer.View {
 	for _, part := range ops.Filter(views.plan.Parts, hasDeferButton) {
 		card.Buttons = append(card.Buttons, part.Section.Buttons...)
 	}
-	card.Buttons = append(card.Buttons, command.CallButton(command.MigratePlanInfo.DatabaseCall(draft.Target.Database)))
+
+	showPlan := command.CallButton(command.MigratePlanInfo.DatabaseCall(draft.Target.Database))
+	showPlan.Call.Args[command.OmitArg.Name] = command.OmitCard
+	card.Buttons = append(card.Buttons, showPlan)
 	return card
 }
 

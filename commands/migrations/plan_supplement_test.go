@@ -1,0 +1,106 @@
+package migrations_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/requests"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/review/compare"
+)
+
+func pressPlanButton(t *testing.T, s *MigrationFixture, offer answer.View) answer.View {
+	t.Helper()
+	button := offer.Buttons[len(offer.Buttons)-1]
+	if button.ID != "migrate plan orders" {
+		t.Fatalf("the last button has the id %q, want that of earlier versions", button.ID)
+	}
+	return Ask(t, s.Tools, Lee, command.FormatCall(button.Call))
+}
+
+func reportFailingStatements() compare.Report {
+	rare := frequentStatement
+	rare.Text = "SELECT phone FROM customers ORDER BY id"
+	rare.Calls = 7
+	failing := []compare.LiveStatement{rare, frequentStatement}
+	return compare.Report{Statements: compare.StatementReport{Total: 5, Checked: 5, Failing: failing}}
+}
+
+func TestPlanButtonShowsOnlyWhatOfferLacks(t *testing.T) {
+	var manyDrops strings.Builder
+	for i := range 30 {
+		fmt.Fprintf(&manyDrops, "DROP TABLE t%d;\n", i)
+	}
+
+	for name, tt := range map[string]struct {
+		fixture *MigrationFixture
+		onCard  []string
+		added   []string
+	}{
+		"a harmless column": {
+			newTriedCardFixture(t, addGiftNote),
+			[]string{"ALTER TABLE orders"},
+			[]string{"briefly blocks reads and writes of orders", "18,000 rows", "Rehearsed in a scratch database"},
+		},
+		"an index": {
+			newTriedCardFixture(t, "CREATE INDEX ON orders (total);"),
+			[]string{"CREATE INDEX ON orders (total);"},
+			[]string{"blocks writes of orders", "Safer: CREATE INDEX CONCURRENTLY"},
+		},
+		"a loss and failing statements": {
+			newComparedFixture(t, "ALTER TABLE orders DROP total;", reportFailingStatements()),
+			[]string{"The column total of orders is dropped.", "2 live statements will fail", "WHERE id = $1"},
+			[]string{"5 of 5 live statements checked", "ORDER BY id"},
+		},
+		"more losses than the card has room for": {
+			newTriedCardFixture(t, manyDrops.String()),
+			[]string{"t1 is dropped"},
+			[]string{"t9 is dropped", "t29 is dropped"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			offer := requests.OfferView(planRequest(t, tt.fixture, "migrate up orders"), nil)
+			plan := pressPlanButton(t, tt.fixture, offer)
+			card := offer.FormatText()
+			supplement := plan.FirstAnswer().FormatText()
+
+			for _, text := range tt.onCard {
+				if !strings.Contains(card, text) || strings.Contains(supplement, text) {
+					t.Errorf("want %q only on the card:\n%s\n\n%s", text, card, supplement)
+				}
+			}
+			for _, text := range tt.added {
+				if strings.Contains(card, text) || !strings.Contains(supplement, text) {
+					t.Errorf("want %q only behind the button:\n%s\n\n%s", text, card, supplement)
+				}
+			}
+
+			typed := Ask(t, tt.fixture.Tools, Lee, "migrate plan orders")
+			if got := plan.Details().FormatText(); got != typed.Details().FormatText() {
+				t.Errorf("details =\n%s\nwant those of the typed command", got)
+			}
+			if got := typed.FirstAnswer().FormatText(); !strings.Contains(got, tt.onCard[0]) {
+				t.Errorf("the typed command answers\n%s\nwant %q", got, tt.onCard[0])
+			}
+		})
+	}
+}
+
+func TestFailingStatementKeepsItsMarkBesideLossOfData(t *testing.T) {
+	s := newComparedFixture(t, "ALTER TABLE orders DROP total;", reportFailingStatements())
+	r := planRequest(t, s, "migrate up orders")
+	const want = ops.Warning
+
+	for _, card := range []answer.View{requests.OfferView(r, nil), requests.CardView(r, requests.CardFacts{})} {
+		part, _ := ops.Find(card.Parts, func(p answer.Part) bool {
+			return p.Section != nil && strings.HasPrefix(p.Section.Summary.String(), "2 live statements will fail: ")
+		})
+		if part.Section == nil || part.Section.Severity != want {
+			t.Errorf("got\n%s\nwant a %s that begins with the consequence", card.FormatText(), want)
+		}
+	}
+}
