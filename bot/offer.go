@@ -34,6 +34,8 @@ type Offer struct {
 	Version         int
 	DatabaseVersion string // when the message was last updated
 	Task            string // identifies what people were asked to do; empty while the migrations wait
+	// Files has a checksum for the name of each pending migration. It is nil in the offers of earlier versions.
+	Files map[string]string `json:",omitempty"`
 }
 
 // OfferStore is documented in ops/statedb.

@@ -22,8 +22,8 @@ import (
 	"github.com/dbbot/dbbot/ops/task"
 )
 
-// announcementOfMerges updates the one message about the merged migrations of a database that no request has. The keys of
-// messages follow from stored data, so another instance or a restart repeats nothing.
+// announcementOfMerges keeps one open message about the merged migrations of a database that no request has.
+// The keys of messages follow from stored data, so another instance or a restart repeats nothing.
 type announcementOfMerges struct {
 	*Scheduler
 	state  StateDB
@@ -98,7 +98,7 @@ func (a announcementOfMerges) announceOvertaken(ctx context.Context) error {
 	return a.storeMessage(ctx, statedb.Message{Key: key, Kind: statedb.NoticeMessage}, bot.MessageBody{View: view})
 }
 
-func (a announcementOfMerges) announceDue(ctx context.Context) error {
+func (a announcementOfMerges) announceDue(ctx context.Context) (err error) {
 	m := a.merged
 	open := ops.Filter(a.recent, func(r approval.Request) bool { return r.State.IsOpen() })
 	withCards := ops.Filter(a.recent, func(r approval.Request) bool { // a rejected or failed card stands until the next merge
@@ -113,10 +113,25 @@ func (a announcementOfMerges) announceDue(ctx context.Context) error {
 		later := ops.Filter(withCards, func(r approval.Request) bool { return r.RequestedAt.After(a.offer.Message.CreatedAt) })
 		view := m.EndedOfferView(a.offer.DatabaseVersion, later)
 		return a.storeMessage(ctx, a.offer.Message, bot.MessageBody{View: view})
-	case len(open) > 0 || m.WaitReason != "":
-		return a.storeOffer(ctx, m.WaitingView(open), "")
+	case len(open) == 0 && m.WaitReason == "":
+		return a.planAndRequestOrOffer(ctx)
 	}
-	return a.planAndRequestOrOffer(ctx)
+
+	a.offer, err = a.endReplacedOffer(ctx)
+	if err != nil {
+		return err
+	}
+	return a.storeOffer(ctx, m.WaitingView(open), "")
+}
+
+// endReplacedOffer ends the offer if a file is due that it lacks, so that this file gets a new message at the end of
+// the channel. It returns the offer that is still open, or the zero value.
+func (a announcementOfMerges) endReplacedOffer(ctx context.Context) (bot.Offer, error) {
+	view, isReplaced := a.merged.ReplacedOfferView(a.offer.Files)
+	if !isReplaced {
+		return a.offer, nil
+	}
+	return bot.Offer{}, a.storeMessage(ctx, a.offer.Message, bot.MessageBody{View: view})
 }
 
 // planAndRequestOrOffer requests the migrations on behalf of the person who merged. It offers them to everybody if dbbot
@@ -135,6 +150,10 @@ func (a announcementOfMerges) planAndRequestOrOffer(ctx context.Context) error {
 		return refusal // the database or Slack did not answer, so the next check tries again
 	}
 	if err := a.checkUnchanged(ctx); err != nil {
+		return err
+	}
+	a.offer, err = a.endReplacedOffer(ctx)
+	if err != nil {
 		return err
 	}
 
@@ -247,7 +266,12 @@ func (a announcementOfMerges) offerAndNotify(
 func (a announcementOfMerges) storeOffer(ctx context.Context, view answer.View, task string) error {
 	newKey := a.formatKey(digestValues(a.changedAt.UnixMicro(), a.merged.CurrentVersion, findNewestID(a.recent)))
 	message := statedb.Message{Key: cmp.Or(a.offer.Message.Key, newKey), Kind: statedb.NoticeMessage}
-	offer := bot.Offer{Version: bot.OfferVersion, DatabaseVersion: a.merged.CurrentVersion, Task: task}
+	offer := bot.Offer{
+		Version:         bot.OfferVersion,
+		DatabaseVersion: a.merged.CurrentVersion,
+		Task:            task,
+		Files:           a.merged.ListPendingSums(),
+	}
 	return a.storeMessage(ctx, message, bot.MessageBody{View: view, Offer: &offer})
 }
 

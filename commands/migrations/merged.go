@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -292,6 +293,58 @@ func (m MergedMigrations) EndedOfferView(version string, others []approval.Reque
 		return newNotice(ops.OK, count+ops.Plural(appliedCount, " is", " are")+" applied on "+name, position)
 	}
 	return newNotice(ops.NoSeverity, "These migrations are no longer offered for "+name, position)
+}
+
+// ListPendingSums returns the checksum of each pending migration, by its name.
+func (m MergedMigrations) ListPendingSums() map[string]string {
+	sums := map[string]string{}
+	for _, pending := range m.status.Pending {
+		sums[pending.Name] = ""
+		if pending.Up != nil {
+			sums[pending.Name] = pending.Up.Sum + pending.Up.WholeSum
+		}
+	}
+	return sums
+}
+
+// ReplacedOfferView says why an offer has ended. offered is the result of ListPendingSums when it was made. isReplaced
+// is false if that has each due migration in its present form, or is empty.
+func (m MergedMigrations) ReplacedOfferView(offered map[string]string) (view answer.View, isReplaced bool) {
+	var added, changed, removed []string
+	sums := m.ListPendingSums()
+	for _, name := range migrate.Names(m.Due) {
+		switch sum, wasOffered := offered[name]; {
+		case !wasOffered:
+			added = append(added, name)
+		case sum != sums[name]:
+			changed = append(changed, name)
+		}
+	}
+	if len(offered) == 0 || len(added)+len(changed) == 0 {
+		return view, false
+	}
+
+	inFolder := migrate.Names(m.set.Migrations)
+	for _, name := range slices.Sorted(maps.Keys(offered)) {
+		if !slices.Contains(inFolder, name) {
+			removed = append(removed, name)
+		}
+	}
+
+	reasons := answer.JoinNonEmpty(" ",
+		describeFiles(removed, "is no longer in the folder", "are no longer in the folder"),
+		describeFiles(changed, "has changed", "have changed"),
+		describeFiles(added, "is now pending", "are now pending"))
+	lead := answer.Textf("%s See the newer card for %v below.", reasons, requests.DescribeTarget(m.Target))
+	return newNotice(ops.NoSeverity, "Replaced by a newer card", lead), true
+}
+
+// describeFiles returns a sentence about migrations, or "" if there are none.
+func describeFiles(names []string, singular, plural string) string {
+	if len(names) == 0 {
+		return ""
+	}
+	return answer.JoinNames(names) + " " + ops.Plural(len(names), singular, plural) + "."
 }
 
 func newNotice(severity ops.Severity, title string, lead answer.Text) answer.View {
