@@ -32,7 +32,8 @@ var RewindPointArg = Arg{
 var BackupBeforeInfo = declare(CommandInfo{
 	Path: "backup before", Spelling: "restore", Chapter: "Restoring", Risk: ops.RiskRead, ButtonText: "Find lost data",
 	Summary: "where deleted rows may still exist, and how to restore them",
-	Example: "restore 1h shop", Needs: NeedsBackupsOrProvider,
+	Example: "restore 1h shop",
+	Needs:   NeedsBackupsOrProvider,
 	Args: []Arg{
 		AgoArg,
 		{
@@ -71,7 +72,8 @@ var BackupKeepInfo = declare(CommandInfo{
 var BackupListInfo = declare(CommandInfo{
 	Path: "backup list", Chapter: "Backups", Risk: ops.RiskRead, ButtonText: "List backups",
 	Summary: "the backups, and the age of the latest verified one",
-	Example: "backup list shop", Needs: NeedsBackupsOrProvider,
+	Example: "backup list shop",
+	Needs:   NeedsBackupsOrProvider,
 	Aliases: []string{
 		"backups", "last backup", "newest backup", "backup ok", "backup okay", "backup run", "backup work",
 		"backup status", "backup history", "backup size", "backup big", "backup ls", "backup encrypted",

@@ -27,8 +27,9 @@ var MigrateAcceptInfo = declare(CommandInfo{
 	Path: "migrate accept", Chapter: "Migrations", Risk: ops.RiskOperate, Effect: EditsMigrationHistory,
 	HelpParent: MigrateResolveInfo.Path,
 	Summary:    "accept differences between the files and the migration history",
-	Example:    "migrate accept shop -- the first ten were squashed", Needs: NeedsMigrations,
-	Args: []Arg{RequiredDatabaseArg, AcceptModelsArg, AcceptScopeArg, ShownHoldArg},
+	Example:    "migrate accept shop -- the first ten were squashed",
+	Needs:      NeedsMigrations,
+	Args:       []Arg{RequiredDatabaseArg, AcceptModelsArg, AcceptScopeArg, ShownHoldArg},
 })
 
 // The values of AcceptScopeArg.
@@ -63,16 +64,18 @@ var MigrateBaselineInfo = declare(CommandInfo{
 	Path: "migrate baseline", Chapter: "Migrations", Risk: ops.RiskDestroy, Effect: EditsMigrationHistory,
 	HelpParent: MigrateResolveInfo.Path,
 	Summary:    "mark migrations as applied on an existing database",
-	Example:    "migrate baseline 3 shop", Needs: NeedsMigrations,
-	Args: []Arg{VersionArg, RequiredDatabaseArg},
+	Example:    "migrate baseline 3 shop",
+	Needs:      NeedsMigrations,
+	Args:       []Arg{VersionArg, RequiredDatabaseArg},
 })
 
 var MigrateDeferInfo = declare(CommandInfo{
 	Path: "migrate defer", Chapter: "Migrations", Risk: ops.RiskOperate, Effect: EditsMigrationHistory,
 	HelpParent: MigrateUpInfo.Path,
 	Summary:    "run migrations that only drop after the next release",
-	Example:    "migrate defer shop", Needs: NeedsMigrations,
-	Args: []Arg{UpToVersionArg, RequiredDatabaseArg},
+	Example:    "migrate defer shop",
+	Needs:      NeedsMigrations,
+	Args:       []Arg{UpToVersionArg, RequiredDatabaseArg},
 })
 
 // These arguments of migrate down are for an Undo.
@@ -99,8 +102,9 @@ var MigrateForceInfo = declare(CommandInfo{
 	Path: "migrate force", Chapter: "Migrations", Risk: ops.RiskDestroy, Effect: EditsMigrationHistory,
 	HelpParent: MigrateResolveInfo.Path,
 	Summary:    "set the recorded version without running SQL (golang-migrate)",
-	Example:    "migrate force 4 shop -- 5 was undone by hand", Needs: NeedsMigrations,
-	Args: []Arg{VersionArg, RequiredDatabaseArg},
+	Example:    "migrate force 4 shop -- 5 was undone by hand",
+	Needs:      NeedsMigrations,
+	Args:       []Arg{VersionArg, RequiredDatabaseArg},
 })
 
 var MigrateGotoInfo = declare(CommandInfo{
@@ -118,16 +122,20 @@ var MigrateHistoryInfo = declare(CommandInfo{
 	Path: "migrate history", Chapter: "Migrations", Risk: ops.RiskRead, ButtonText: "Show migration history",
 	HelpParent: RequestsInfo.Path,
 	Summary:    "which migrations were requested and approved, by whom, and how they ended",
-	Example:    "migrate history shop", Needs: NeedsMigrations,
-	Aliases: []string{"migration history", "last migration", "recent migrations", "who ran migration", "who migrated"},
-	Args:    []Arg{RequiredDatabaseArg, UndoLastArg},
+	Example:    "migrate history shop",
+	Needs:      NeedsMigrations,
+	Aliases: []string{
+		"migration history", "last migration", "recent migrations", "who ran migration", "who migrated",
+	},
+	Args: []Arg{RequiredDatabaseArg, UndoLastArg},
 })
 
 var MigratePlanInfo = declare(CommandInfo{
 	Path: "migrate plan", Chapter: "Migrations", Risk: ops.RiskRead, ButtonText: "Show migration plan",
 	Summary: "what migrate up would do: the SQL, its locks, lost data",
-	Example: "migrate plan shop", Needs: NeedsMigrations,
-	Args: []Arg{pendingCountArg, UpToVersionArg, UnmergedChangeArg, RequiredDatabaseArg, OmitArg},
+	Example: "migrate plan shop",
+	Needs:   NeedsMigrations,
+	Args:    []Arg{pendingCountArg, UpToVersionArg, UnmergedChangeArg, RequiredDatabaseArg, OmitArg},
 })
 
 // OmitArg is set to OmitCard by the button below a card, so that the plan does not repeat that card.
@@ -138,7 +146,8 @@ const OmitCard = "card"
 var MigrateResolveInfo = declare(CommandInfo{
 	Path: "migrate resolve", Chapter: "Migrations", Risk: ops.RiskDestroy, Effect: EditsMigrationHistory,
 	Summary: "mark one migration as applied or rolled back, without running it",
-	Example: "migrate resolve 20260110120000_gift_notes rolled-back shop", Needs: NeedsMigrations,
+	Example: "migrate resolve 20260110120000_gift_notes rolled-back shop",
+	Needs:   NeedsMigrations,
 	Args: []Arg{
 		{Name: "name", Kind: WordArg, Hint: "of the migration"},
 		{
@@ -152,7 +161,8 @@ var MigrateResolveInfo = declare(CommandInfo{
 var MigrateStatusInfo = declare(CommandInfo{
 	Path: "migrate status", Chapter: "Migrations", Risk: ops.RiskRead, ButtonText: "Show migrations",
 	Summary: "applied and pending migrations, and problems that the tool does not show",
-	Example: "migrate status shop", Needs: NeedsMigrations,
+	Example: "migrate status shop",
+	Needs:   NeedsMigrations,
 	Aliases: []string{"migration", "migrations", "pending migrations"},
 	Args:    []Arg{RequiredDatabaseArg},
 })
@@ -160,7 +170,8 @@ var MigrateStatusInfo = declare(CommandInfo{
 var MigrateUpInfo = declare(CommandInfo{
 	Path: "migrate up", Chapter: "Migrations", Risk: ops.RiskChange, Effect: RunsMigrations, ButtonText: "Request migration",
 	Summary: "apply the pending migrations, the next n, or all up to a version",
-	Example: "migrate up shop -- the gift notes", Needs: NeedsMigrations,
+	Example: "migrate up shop -- the gift notes",
+	Needs:   NeedsMigrations,
 	Aliases: []string{
 		"migrate deploy", "run migrations", "run pending migrations", "apply pending migrations", "apply migrations",
 	},

@@ -235,7 +235,9 @@ func (d *demoShop) applyInitialMigrations(ctx context.Context) error {
 
 	const firstRequest = 1
 	c, err := apply.Open(ctx, apply.Options{
-		Alias: "shop", URL: d.databaseURL(d.ownerRole, "shop"), Tool: d.tool,
+		Alias:   "shop",
+		URL:     d.databaseURL(d.ownerRole, "shop"),
+		Tool:    d.tool,
 		Request: firstRequest, RequestedAt: time.Now().Add(-lastMigrationAge),
 	})
 	if err != nil {
