@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/policy"
 )
 
@@ -78,7 +79,10 @@ func describeDeactivated(people []ops.Person) string {
 	return " Deactivated in Slack: " + ops.JoinNames(names, len(names)) + "."
 }
 
-const addApproversHint = "Ask dbbot's operator to add approvers."
+// adviseMoreApprovers continues the word "ask".
+func adviseMoreApprovers() string {
+	return "dbbot's operator to add approvers" + hostvar.Choose(" to "+hostvar.Leads+".", ".")
+}
 
 // describeDeactivatedApprovers is for the card and the reminder of a pending request. It returns nil unless too few
 // people can approve it, and an approver is deactivated.
@@ -91,7 +95,8 @@ func (b *Bot) describeDeactivatedApprovers(ctx context.Context, q approval.Reque
 	if shortage == "" {
 		return nil
 	}
-	return answer.PlainText(answer.JoinNonEmpty(" ", shortage, addApproversHint, b.describeWayToProceedAlone(q)))
+	return answer.PlainText(answer.JoinNonEmpty(" ", shortage, "Ask "+adviseMoreApprovers(),
+		b.describeWayToProceedAlone(q)))
 }
 
 // maxNamedHelpers limits how many people a refusal names.

@@ -9,6 +9,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/policy"
 )
 
@@ -19,9 +20,6 @@ func (b *Bot) withCurrentBreakGlass(q approval.Request) approval.Request {
 	q.RequiredApprovals.AllowsBreakGlass = q.RequiredApprovals.Count > 0 && required != nil && required.BreakGlass
 	return q
 }
-
-const turnOnBreakGlassHint = "If it cannot wait, ask dbbot's operator to turn on Break glass: " +
-	requests.BreakGlassCommand + ", or break_glass in the policy."
 
 // describeWayToProceedAlone tells an approver what to do if the other approvers are away. It returns "" if everybody
 // can approve.
@@ -38,14 +36,15 @@ func (b *Bot) describeWayToProceedAlone(q approval.Request) string {
 	case required == nil || slices.Contains(required.By, policy.Everyone):
 		return ""
 	}
-	return turnOnBreakGlassHint
+	return "If it cannot wait, ask dbbot's operator to turn on Break glass: " + hostvar.Choose(
+		hostvar.BreakGlass+"="+hostvar.On+".", requests.BreakGlassCommand+", or break_glass in the policy.")
 }
 
 // describeShortageFix says what helps if too few people can approve a draft, and Break glass is off.
 func (c *changeRequest) describeShortageFix(draft approval.Request) string {
-	fix := addApproversHint
+	fix := "Ask " + adviseMoreApprovers()
 	if c.findPressedOffer() != "" {
-		fix = "Let somebody else press Request it, or ask dbbot's operator to add approvers."
+		fix = "Let somebody else press Request it, or ask " + adviseMoreApprovers()
 	}
 	return strings.TrimSpace(fix + " " + c.bot.describeWayToProceedAlone(draft))
 }

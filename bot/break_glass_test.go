@@ -51,7 +51,9 @@ func TestOpenRequestFollowsThePolicyOnBreakGlass(t *testing.T) {
 	w.requestChangeAs("U0LEE", "up orders")
 
 	const refusal = "fault: You requested this, so someone else must approve it. U0MIA can help. You can withdraw it. "
-	expectEqual(t, "while it is off", w.pressCardButton("U0LEE", "approve", 1), refusal+turnOnBreakGlassHint)
+	const hint = "If it cannot wait, ask dbbot's operator to turn on Break glass: " +
+		"dbbot init --break-glass, or break_glass in the policy."
+	expectEqual(t, "while it is off", w.pressCardButton("U0LEE", "approve", 1), refusal+hint)
 	if w.hasBreakGlassButton(t) {
 		t.Error("the card has Break glass, although the policy does not allow it")
 	}

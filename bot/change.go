@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/audit"
+	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/statedb"
 )
@@ -248,7 +249,8 @@ func (c *changeRequest) chooseCardChannel() (conversation approval.Conversation,
 	}
 	if conversation.Channel == "" {
 		return conversation, false, newOutcomeError(outcomeRefused, "dbbot found no channel in which others can approve this.",
-			"Request it in a channel that dbbot is in, or ask dbbot's operator to set slack.channel.")
+			"Request it in a channel that dbbot is in, or ask dbbot's operator to set "+
+				hostvar.Choose(hostvar.Channel, "slack.channel")+".")
 	}
 	return conversation, true, nil
 }

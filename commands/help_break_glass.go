@@ -5,6 +5,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/hostvar"
 )
 
 // breakGlassState has the databases whose changes need an approval. A database is in both lists if its rules differ.
@@ -48,6 +49,11 @@ func nameWithRisks(target ops.Target, risks, otherRisks []string) string {
 	return target.Database + " (" + ops.JoinNames(risks, len(risks)) + ")"
 }
 
+func adviseBreakGlass() answer.Text {
+	return ops.Words(hostvar.Advise(hostvar.BreakGlass, "dbbot's operator turns it on with `"+
+		requests.BreakGlassCommand+"`, or with `break_glass: true` under `approve` in the policy."))
+}
+
 func (t Tools) breakGlassHelpView(asker command.Asker) answer.View {
 	view := answer.View{
 		Title: "Break glass lets one approver approve alone",
@@ -69,9 +75,7 @@ func (t Tools) breakGlassHelpView(asker command.Asker) answer.View {
 			ID: "break_glass_off", Title: "Off",
 			Summary: answer.PlainText("for " + ops.JoinNames(state.off, len(state.off))),
 			Lines: []answer.Text{
-				answer.Textf("dbbot's operator turns it on with %v, or with %v under %v in the policy.",
-					answer.LiteralSpan(requests.BreakGlassCommand), answer.LiteralSpan("break_glass: true"),
-					answer.LiteralSpan("approve")),
+				adviseBreakGlass(),
 				answer.PlainText("After a restart of dbbot, open requests have the button too."),
 			},
 		})

@@ -6,6 +6,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/policy"
 )
 
@@ -156,7 +157,7 @@ func (t Tools) operatorNotes(asker command.Asker) []answer.Text {
 	}
 	if asker.IsDeactivated != nil && asker.IsDeactivated(t.Operator) {
 		return answer.NonEmptyLines("dbbot's operator is deactivated in Slack. " +
-			"Whoever runs dbbot now can set operator: in dbbot.yml.")
+			hostvar.Advise(hostvar.Operator, "Whoever runs dbbot now can set operator: in dbbot.yml."))
 	}
 	return []answer.Text{answer.Textf("For help, ask dbbot's operator, %v.", answer.Mentions([]string{t.Operator}))}
 }

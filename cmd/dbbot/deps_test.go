@@ -148,7 +148,7 @@ var sharedCommandPackages = commandPackages[:3]
 // purePackages contact no other system. All packages under ops may import them.
 var purePackages = []string{
 	"ops/policy", "ops/approval", "ops/audit", "ops/trend", "ops/problem", "ops/alarm", "ops/sql/sqltree",
-	"ops/markdown", "ops/secrets", "ops/shell", "ops/task", "ops/toolhistory",
+	"ops/hostvar", "ops/markdown", "ops/secrets", "ops/shell", "ops/task", "ops/toolhistory",
 }
 
 // sharedAdapters are the adapters that all other adapters may import.

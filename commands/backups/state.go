@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/service"
+	"github.com/dbbot/dbbot/ops/hostvar"
 )
 
 type DatabaseBackups struct {
@@ -93,8 +94,9 @@ func NoBackupStoreError(target ops.Target) error {
 	name := answer.ShortName(target.Database)
 	return &ops.Error{
 		Message: fmt.Sprintf("No backups are configured for %s.", name),
-		Hint: fmt.Sprintf("Add backup: {store: file:///var/backups/%s} to the database in dbbot.yml. "+
-			"s3://, gs:// and azblob:// work too.", name),
+		Hint: hostvar.AdviseForProduction(target, hostvar.Backups,
+			fmt.Sprintf("Add backup: {store: file:///var/backups/%s} to the database in dbbot.yml. "+
+				"s3://, gs:// and azblob:// work too.", name)),
 	}
 }
 

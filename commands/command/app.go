@@ -8,6 +8,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/platform/logsource"
 	"github.com/dbbot/dbbot/ops/platform/sentry"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
@@ -70,7 +71,7 @@ func FindApp(apps []App, name string) (App, error) {
 	if i < 0 {
 		return App{}, &ops.Error{
 			Message: "No application is configured here.",
-			Hint:    "dbbot's operator adds them to the configuration, under apps.",
+			Hint:    hostvar.Advise(hostvar.Vercel, "dbbot's operator adds them to the configuration, under apps."),
 		}
 	}
 	return apps[i], nil

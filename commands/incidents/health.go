@@ -9,6 +9,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/endpoint"
+	"github.com/dbbot/dbbot/ops/hostvar"
 )
 
 func HealthCommand(t Tools) command.Command {
@@ -27,7 +28,8 @@ func HealthCommand(t Tools) command.Command {
 		if len(reports) == 0 {
 			return answer.View{
 				Title: "Health",
-				Lead:  answer.PlainText("No health endpoint is configured. dbbot's operator adds its address under health, next to the database's url."),
+				Lead: answer.PlainText("No health endpoint is configured. " + hostvar.Advise(hostvar.Health,
+					"dbbot's operator adds its address under health, next to the database's url.")),
 			}, nil
 		}
 

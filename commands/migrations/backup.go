@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/postgres"
@@ -103,7 +104,7 @@ func (b backupRequirement) checkFulfilled() error {
 	case !b.hasStore && b.storeError == nil:
 		return &ops.Error{
 			Message: requirement + ", but no backup store is configured.",
-			Hint:    "Set backup: {store: …} of the database in dbbot.yml.",
+			Hint:    hostvar.Advise(hostvar.Backups, "Set backup: {store: …} of the database in dbbot.yml."),
 		}
 	case b.rule.Backup == policy.BeforeMigration && !b.isOnlyForLoss:
 		return nil

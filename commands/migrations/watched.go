@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/watched"
 	"github.com/dbbot/dbbot/ops/migrator"
@@ -54,7 +55,8 @@ func newNoFolderError(target ops.Target, history toolhistory.State) error {
 	if len(history.Tables) == 0 {
 		return &ops.Error{
 			Message: fmt.Sprintf("No folder of migrations is configured for %s.", answer.ShortName(target.Database)),
-			Hint:    "Set migrations: {tool: …, dir: …} of the database in dbbot.yml.",
+			Hint: hostvar.Advise(hostvar.Repository,
+				"Set migrations: {tool: …, dir: …} of the database in dbbot.yml."),
 		}
 	}
 
@@ -88,8 +90,8 @@ func adviseFolderSetting(history toolhistory.State) string {
 	if !isFound {
 		return ""
 	}
-	return fmt.Sprintf("To let dbbot run those of %s, set migrations: {tool: %s, dir: …} in dbbot.yml.",
-		name, strings.ToLower(name))
+	setting := "migrations: {tool: " + strings.ToLower(name) + ", dir: …} in dbbot.yml"
+	return "To let dbbot run those of " + name + ", set " + hostvar.Choose(hostvar.Repository, setting) + "."
 }
 
 // buildWatchedStatusView is never green, because dbbot does not know what is pending.

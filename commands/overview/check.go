@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/endpoint"
+	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/checks"
 )
@@ -42,7 +43,7 @@ func (t Tools) runChecklist(ctx context.Context, target ops.Target) command.Repo
 	var backups, provider, migrations, releases, endpoints []ops.Finding
 	ops.RunParallel(
 		func() { database = t.ReadReadiness(ctx, target.Database) },
-		func() { backups = backupChecklistFindings(t.Backups.ReadBackupState(ctx, target)) },
+		func() { backups = backupChecklistFindings(target, t.Backups.ReadBackupState(ctx, target)) },
 		func() { provider = t.Backups.ReadProviderBackups(ctx, target).Findings() },
 		func() { migrations = t.MigrationFindings(ctx, target) },
 		func() { releases = t.Releases.ReleaseFindings(ctx, target) },
@@ -72,12 +73,13 @@ func (t Tools) endpointFindings(ctx context.Context, target ops.Target) []ops.Fi
 }
 
 // backupChecklistFindings says whether a usable backup exists, and whether a schedule will take more.
-func backupChecklistFindings(b backups.BackupState) []ops.Finding {
+func backupChecklistFindings(target ops.Target, b backups.BackupState) []ops.Finding {
 	if !b.Configured {
 		return []ops.Finding{{
 			Topic: backups.BackupsTopic, Severity: ops.Unknown,
 			Summary: "not configured in dbbot, which cannot see other tools' backups",
-			Fix:     ops.Words("Add backup: {store: …} to the database in dbbot.yml."),
+			Fix: ops.Words(hostvar.AdviseForProduction(target, hostvar.Backups,
+				"Add backup: {store: …} to the database in dbbot.yml.")),
 		}}
 	}
 	finding := b.WithoutFirstBackup().Finding()

@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/commands/problems"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/hostvar"
 )
 
 var statusQuestion = command.ReportQuestion{
@@ -164,7 +165,8 @@ func (t Tools) reportDbbot(ctx context.Context) command.Report {
 func addAppFailures(v *answer.View, asker command.Asker, statuses ...DatabaseStatus) {
 	unchecked := ops.Filter(statuses, func(s DatabaseStatus) bool { return s.Status.Down == nil && !s.isAppChecked() })
 	if len(unchecked) > 0 {
-		subject, advice := "The application", "Set health: in dbbot.yml."
+		subject := "The application"
+		advice := hostvar.AdviseForProduction(unchecked[0].Target, hostvar.Health, "Set health: in dbbot.yml.")
 		if len(unchecked) < len(statuses) {
 			subject += " on " + command.NameDatabases(ops.Map(unchecked, func(s DatabaseStatus) string { return s.Target.Database }))
 		}

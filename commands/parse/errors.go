@@ -9,6 +9,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/hostvar"
 )
 
 const (
@@ -52,7 +53,11 @@ func (c CommandSet) listConfiguredNames(arg command.Arg) (kind, section string, 
 func (c CommandSet) missingNameError(about command.CommandInfo, v command.Values, arg command.Arg) error {
 	kind, section, names := c.listConfiguredNames(arg)
 	if len(names) == 0 {
-		return &ops.Error{Message: availableNamesText(kind, names), Hint: "dbbot's operator adds them to the configuration, under " + section + "."}
+		hint := "dbbot's operator adds them to the configuration, under " + section + "."
+		if arg.Kind == command.AppArg {
+			hint = hostvar.Advise(hostvar.Vercel, hint)
+		}
+		return &ops.Error{Message: availableNamesText(kind, names), Hint: hint}
 	}
 	calls := c.callsForNames(about, v, arg, names)
 	example := ops.Printable(ops.Redact(about.FormatCall(calls[0])), answer.MaxEchoedRunes)

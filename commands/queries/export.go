@@ -7,6 +7,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/query"
 )
@@ -48,7 +49,8 @@ func (t Tools) checkExportPermission(asker command.Asker, target ops.Target) err
 	if !t.allowsExports(target) {
 		return &ops.Error{
 			Message: "CSV files are off for " + ops.PrintableName(target.Database) + ".",
-			Hint:    "dbbot's operator can turn them on with dbbot init --export, or a rule export in the policy.",
+			Hint: hostvar.Advise(hostvar.Export,
+				"dbbot's operator can turn them on with dbbot init --export, or a rule export in the policy."),
 		}
 	}
 	if isAllowed, reason := asker.CheckPermission(policy.ExportRows, target); !isAllowed {

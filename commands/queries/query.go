@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/audit"
+	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/query"
 )
@@ -147,7 +148,9 @@ func AsChangedValues(rows answer.View) answer.View {
 	return rows.WithNotes(answer.PlainText("Computed from the rows as they are now, without triggers."))
 }
 
-const turnOnQueriesHint = "To turn them on, dbbot's operator runs dbbot init and chooses queries."
+func adviseQueries() string {
+	return hostvar.Advise(hostvar.Query, "To turn them on, dbbot's operator runs dbbot init and chooses queries.")
+}
 
 // checkPermission also applies at a terminal, so that queries are off until the configuration turns them on.
 func (t Tools) checkPermission(asker command.Asker, args queryArgs) error {
@@ -160,9 +163,10 @@ func (t Tools) checkPermission(asker command.Asker, args queryArgs) error {
 	isAllowed, reason := asker.CheckPermission(policy.QueryRows, target)
 	switch {
 	case !t.isConfigured(target):
-		refusal.Hint = turnOnQueriesHint
+		refusal.Hint = adviseQueries()
 	case !t.allowsQueries(target): // dbbot init skips a database that has its query_url
-		refusal.Hint = "dbbot's operator can turn them on with a rule query in the policy."
+		refusal.Hint = hostvar.Advise(hostvar.Query,
+			"dbbot's operator can turn them on with a rule query in the policy.")
 	case !isAllowed:
 		refusal.Message = reason
 	case t.Audit == nil:

@@ -9,6 +9,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/platform/neon"
 )
 
@@ -24,7 +25,8 @@ func (t Tools) findBranchService(target ops.Target) (branchService, error) {
 	}
 	return nil, &ops.Error{
 		Message: "dbbot cannot see branches of " + answer.ShortName(target.Database) + ".",
-		Hint:    "Only databases at Neon have branches. dbbot's operator sets provider: neon://project.",
+		Hint: "Only databases at Neon have branches. " +
+			hostvar.Advise(hostvar.NeonKey, "dbbot's operator sets provider: neon://project."),
 	}
 }
 

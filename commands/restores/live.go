@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 )
 
@@ -51,7 +52,8 @@ func (t Tools) planRewindLive(ctx context.Context, wanted wantedPoint) (command.
 	case !past.RetainsPresentState && t.Databases[wanted.Target.Database].Backups == nil:
 		return command.PlannedChange[rewindPlan]{}, &ops.Error{
 			Message: past.Service + " does not keep the current data, and no backup store is configured.",
-			Hint:    "Add backup: {store: …} to the database in dbbot.yml. dbbot then takes a backup first.",
+			Hint: hostvar.AdviseForProduction(wanted.Target, hostvar.Backups,
+				"Add backup: {store: …} to the database in dbbot.yml.") + " dbbot then takes a backup first.",
 		}
 	}
 	view := rewindPlanView(wanted.Target, past, point)

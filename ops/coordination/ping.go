@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/hostvar"
 	access "github.com/dbbot/dbbot/ops/redis"
 )
 
@@ -13,7 +14,7 @@ func (c *Coordinator) Ping(ctx context.Context) error {
 	if c.shared == nil {
 		return &ops.Error{
 			Message: "No Redis is configured, so this process uses its own memory.",
-			Hint:    "Set redis.url to share limits between instances.",
+			Hint:    "Set " + hostvar.Choose(hostvar.RedisURL, "redis.url") + " to share limits between instances.",
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/platform/rest"
 )
 
@@ -18,7 +19,10 @@ const DefaultTokenVariable = "GIT_TOKEN"
 
 // TokenSource says how people replace the token.
 func (c Config) TokenSource() ops.TokenSource {
-	source := ops.TokenSource{Variable: cmp.Or(c.TokenVariable, DefaultTokenVariable), IsAskedByInit: true}
+	source := ops.TokenSource{
+		Variable:      cmp.Or(c.TokenVariable, DefaultTokenVariable),
+		IsAskedByInit: !hostvar.IsInUse(),
+	}
 	if link := c.FormatNewTokenLink(); link != "" {
 		source.Origin = "Select the repository in this form. An organization may have to approve the token. " + link
 	}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/platform/rest"
 )
 
@@ -159,7 +160,8 @@ func (h History) Finding() ops.Finding {
 	switch {
 	case h.EarliestMoment.IsZero() && len(h.Points) == 0:
 		f.Severity, f.Summary = ops.Critical, h.Service+" keeps no backups of "+h.Scope+plan
-		f.Fix = ops.Words("Turn on backups at " + h.Service + ", or let dbbot take them: set backup: {store: …} for the database.")
+		f.Fix = ops.Words("Turn on backups at " + h.Service + ", or let dbbot take them: set " +
+			hostvar.Choose(hostvar.Backups, "backup: {store: …} for the database") + ".")
 		f.Why = "Lost data cannot be recovered."
 	case h.NoCopyReason != "" && h.NoRestoreReason != "":
 		f.Severity, f.Summary = ops.Warning, h.Service+" keeps backups, but dbbot cannot restore them"+plan

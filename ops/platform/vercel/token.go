@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/platform/rest"
 )
 
@@ -14,7 +15,7 @@ const defaultTokenVariable = "VERCEL_TOKEN"
 
 // TokenSource says how people replace the token.
 func (c Config) TokenSource() ops.TokenSource {
-	return ops.TokenSource{Variable: cmp.Or(c.TokenVariable, defaultTokenVariable), IsAskedByInit: true}
+	return ops.TokenSource{Variable: cmp.Or(c.TokenVariable, defaultTokenVariable), IsAskedByInit: !hostvar.IsInUse()}
 }
 
 // TryToken reads the project. expiresAt is zero if the token does not expire, or if Vercel does not tell.

@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/postgres/errorcause"
 )
@@ -226,7 +227,9 @@ func (o Options) ExplainError(err error) *ops.Error {
 	case code == pgerrcode.InvalidPassword && o.hasPlaceholderPassword():
 		fix = "It looks like a placeholder, or still has its brackets: write only the password. Otherwise: " + fix
 	case code == pgerrcode.InvalidPassword && o.isLoginOfConfiguredDatabase():
-		fix = "To store a new password, run `dbbot init` on dbbot's server. Without init: " + fix
+		const variables = hostvar.DatabaseURL + " or " + hostvar.StagingURL
+		fix = hostvar.Choose("If the owner has a new password, put it into "+variables+" at dbbot's host.",
+			"To store a new password, run `dbbot init` on dbbot's server. Without init: "+fix)
 	case code == ops.UnknownAuthority:
 		fix += o.authorityHint()
 	}
