@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/lazyregexp"
 
 	"filippo.io/age"
 )
@@ -39,6 +40,19 @@ func RejectIncompatibleKeys(keys []string) (problem, fix string) {
 	}
 	return "mixes keys that age cannot use together",
 		"Use only post-quantum keys, which begin with age1pq1, or only other ones. To change the kind, replace all keys at once."
+}
+
+// privateKeyPattern matches the two kinds of key that `age-keygen` writes.
+var privateKeyPattern = lazyregexp.New(`(?i)AGE-SECRET-KEY-(?:PQ-)?1[0-9A-Z]+`)
+
+// RepairIdentity returns the private keys of a text whose line breaks or letter case were lost, as in a host's form for
+// variables. It returns other texts unchanged.
+func RepairIdentity(identity ops.Secret) ops.Secret {
+	keys := privateKeyPattern.FindAllString(identity.Reveal(), -1)
+	if len(keys) == 0 || len(PublicKeys(identity)) > 0 {
+		return identity
+	}
+	return ops.Secret(strings.ToUpper(strings.Join(keys, "\n")))
 }
 
 // PublicKeys returns the public keys that belong to the identities, or none if the text cannot be parsed.

@@ -87,6 +87,7 @@ func (a *App) listenAndServe(ctx context.Context) error {
 	for _, warning := range cfg.Warnings() {
 		a.log.Warn(warning.Summary, "fix", warning.Fix.Verbatim())
 	}
+	a.warnOfUnencryptedBackups()
 	if unset := cfg.EffectivePolicy().FindUnsetStatements(cfg.Targets()); len(unset) > 0 {
 		a.log.Warn("/db run is off, because the policy does not mention it", "databases", ops.JoinNames(unset, len(unset)),
 			"fix", "To turn it on, add run: [rows, upkeep] to the policy entry. To keep it off, add run: off.")
@@ -94,6 +95,15 @@ func (a *App) listenAndServe(ctx context.Context) error {
 	err = a.Serve(ctx, listener)
 	a.log.Info("stopped")
 	return err
+}
+
+// warnOfUnencryptedBackups is for teams that may expect encryption because of their key, or cannot run dbbot check.
+func (a *App) warnOfUnencryptedBackups() {
+	for _, d := range a.config.Databases {
+		if d.LacksEncryption() && (d.Backup.Identity != "" || a.config.HasLeadsVariable) {
+			a.log.Warn("backups are not encrypted", "database", d.Name, "fix", d.Backup.AdviseEncryption())
+		}
+	}
 }
 
 func (s ServeCommand) LoadConfig(p *terminal.Process) (config.Config, error) {

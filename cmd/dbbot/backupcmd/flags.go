@@ -5,6 +5,7 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/service"
 )
 
@@ -33,6 +34,7 @@ func (i identityFlag) applyAgeKey(p *terminal.Process, d *service.Database) (err
 	if d.Identity == "" {
 		d.Identity, err = terminal.ReadSecretVariable(p, "DBBOT_AGE_IDENTITY")
 	}
+	d.Identity = backup.RepairIdentity(d.Identity)
 	return err
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore"
+	"github.com/dbbot/dbbot/ops/hostvar"
 )
 
 // restoreDirection has the configured databases from which and to which a restore leads. Each is zero if the
@@ -57,8 +58,8 @@ func (r restoreDirection) listWarnings(b backup.Backup, preview restore.Preview)
 	}
 	exposed := ops.Filter(r.source.Hide, func(column string) bool { return !slices.Contains(r.target.Hide, column) })
 	if len(exposed) > 0 && r.target.Name != "" {
-		personalData += " To keep them out of /db query, add " + joinColumns(exposed) + " to the setting hide of " +
-			ops.PrintableName(r.target.Name) + "."
+		personalData += " To keep them out of /db query, add " + joinColumns(exposed) + " to " +
+			hostvar.Choose(hostvar.Hide, "the setting hide of "+ops.PrintableName(r.target.Name)) + "."
 	}
 	return append(warnings, personalData)
 }

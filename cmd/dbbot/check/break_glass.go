@@ -6,6 +6,7 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/hostvar"
 )
 
 // checkBreakGlassWithAgents notes the one way in which an agent's change runs without a second person.
@@ -21,6 +22,7 @@ func (ic installationChecker) checkBreakGlassWithAgents(_ context.Context, repor
 
 	if ic.HTTP.Agents != "" && slices.ContainsFunc(ic.Databases, allowsBreakGlass) {
 		report.addNote("with break_glass, an approver can run a request of their own agent alone",
-			"The agent cannot press the button. To require a second person, remove break_glass from the policy.")
+			"The agent cannot press the button. To require a second person, remove "+
+				hostvar.Choose(hostvar.BreakGlass, "break_glass from the policy")+".")
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/dump"
 	"github.com/dbbot/dbbot/ops/backup/service"
+	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/postgres"
@@ -302,18 +303,18 @@ func checkBackupSettings(report checkReport, b *config.Backup, stored []backup.B
 	encrypted, wasEncrypted := ops.Find(stored, func(s backup.Backup) bool { return s.Archive.IsEncrypted })
 	switch {
 	case len(b.EncryptTo) == 0 && wasEncrypted:
-		report.addWarning("not encrypted, although earlier backups are",
+		report.addWarning("not encrypted, although earlier backups are", hostvar.Choose(b.AdviseEncryption(),
 			"Run `dbbot init` in a terminal, or set backup.encrypt_to to the line that `age-keygen -y` prints for "+
-				"the key of "+string(encrypted.ID)+".")
+				"the key of "+string(encrypted.ID)+"."))
 	case len(b.EncryptTo) == 0:
-		report.addWarning("not encrypted",
-			"Create a key with `age-keygen`, and set backup.encrypt_to to its public key.")
+		report.addWarning("not encrypted", b.AdviseEncryption())
 	case b.Identity == "":
 		report.addWarning("dbbot has no key to decrypt them, so it checks only their checksums and cannot restore them",
 			"To change this, set backup.identity or DBBOT_AGE_IDENTITY to the private key.")
 	case !b.CanDecrypt():
 		report.addCritical("the configured identity cannot decrypt them: encrypt_to lacks its public key",
-			"Add the line that `age-keygen -y` prints for the identity to backup.encrypt_to.")
+			hostvar.Advise(hostvar.Encrypt,
+				"Add the line that `age-keygen -y` prints for the identity to backup.encrypt_to."))
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/audit"
+	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/statedb"
 
@@ -36,7 +37,8 @@ func (ic installationChecker) checkChangeAndAuditSettings(_ context.Context, rep
 	}
 	if len(withoutChannel) > 0 {
 		checkReport{"channel", report.findings}.addWarning("no channel gets alarms and failed backups of "+strings.Join(withoutChannel, ", "),
-			"Set slack.channel, or channel of each database, to a channel's id. Then invite dbbot there.")
+			hostvar.Advise(hostvar.Channel, "Set slack.channel, or channel of each database, to a channel's id.")+
+				" Then invite dbbot there.")
 	}
 	auditReport := checkReport{"audit", report.findings}
 	if file := ic.CheckpointFile(); file != "" {

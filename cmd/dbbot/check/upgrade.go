@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/postgres"
@@ -21,7 +22,7 @@ import (
 func checkRecommendedSettings(report checkReport, d config.Database) {
 	if d.Target().IsProduction() && len(d.Health) == 0 {
 		report.addNote("health is not set, so a failing application raises no alarm",
-			"Add health: [https://…] with the application's health endpoint.")
+			hostvar.Advise(hostvar.Health, "Add health: [https://…] with the application's health endpoint."))
 	}
 	if d.Migrations != nil && d.Migrations.Rehearse == config.RehearseSchema {
 		report.addNote("rehearse: true runs migrations only on empty tables",

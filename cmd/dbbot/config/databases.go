@@ -12,6 +12,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/git"
@@ -201,8 +202,9 @@ func (c *checker) checkBackup(path string, b Backup) {
 		c.addFault(path+".encrypt_to", problem, fix)
 	}
 	if _, err := age.ParseIdentities(strings.NewReader(b.Identity.Reveal())); b.Identity != "" && err != nil {
-		c.addFault(path+".identity", "is not an age identity",
-			"Write ${NAME}. Set NAME to the private key from `age-keygen`, or NAME_FILE to the file with that key.")
+		c.addFault(path+".identity", "is not an age identity", hostvar.Choose(
+			"Set "+hostvar.AgeIdentity+" to the whole line of age-keygen that begins with AGE-SECRET-KEY.",
+			"Write ${NAME}. Set NAME to the private key from `age-keygen`, or NAME_FILE to the file with that key."))
 	}
 	c.requireOneOf(path+".verify", cmp.Or(b.Verify, "each"), "each", "daily", "weekly", "never")
 	c.requireOneOf(path+".notify", cmp.Or(b.Notify, "all"), "all", "failures")
@@ -262,6 +264,20 @@ func (b *Backup) TimeZone() *time.Location {
 		return time.UTC
 	}
 	return zone
+}
+
+// LacksEncryption reports whether dbbot takes unencrypted backups of a database.
+func (d Database) LacksEncryption() bool {
+	return d.Backup != nil && d.Backup.Store != "" && len(d.Backup.EncryptTo) == 0
+}
+
+// AdviseEncryption says how to encrypt backups that are not encrypted.
+func (b *Backup) AdviseEncryption() string {
+	if b.Identity == "" {
+		return hostvar.Advise(hostvar.AgeIdentity,
+			"Choose encryption in the menu of `dbbot init`, which creates a key.")
+	}
+	return hostvar.Advise(hostvar.Encrypt, "Run `dbbot init --encrypt`.") + " Keep a copy of the key elsewhere."
 }
 
 // CanDecrypt reports whether Identity belongs to one of the keys in EncryptTo.

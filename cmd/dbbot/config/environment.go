@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/hostvar"
 )
 
 // Environment looks up variables. Each may also be in a file whose path is in NAME_FILE, which is how containers and service
@@ -165,12 +167,11 @@ func (c *Config) readEnvironmentSecrets(env Environment, needs Need, faults *Fau
 	if isTokenFromApplication || !env.isFromEnvFile("SLACK_API_URL") {
 		c.Slack.API = env.readSecret("SLACK_API_URL", faults).Reveal()
 	}
-	identity := env.readSecret("DBBOT_AGE_IDENTITY", faults)
+	identity := backup.RepairIdentity(env.readSecret(hostvar.AgeIdentity, faults))
 	token := env.readSecret("GIT_TOKEN", faults)
 	key := env.readSecret("GIT_SSH_KEY", faults)
 
-	leads, _, leadsFault := env.Get(LeadsVariable)
-	c.HasLeadsVariable = leads != "" || leadsFault != nil
+	c.HasLeadsVariable = env.HasLeads()
 
 	c.environmentSecrets = append(c.environmentSecrets, identity, token, key, c.Redis.URL, c.AppRedisURL)
 	for _, d := range c.Databases {

@@ -1,9 +1,16 @@
 package config
 
-import "strings"
+import (
+	"strings"
 
-// LeadsVariable names the leads. With it, the variables of a host apply to the configuration.
-const LeadsVariable = "DBBOT_LEADS"
+	"github.com/dbbot/dbbot/ops/hostvar"
+)
+
+// HasLeads reports whether a variable names the leads. With it, the variables of a host apply to the configuration.
+func (e Environment) HasLeads() bool {
+	leads, _, fault := e.Get(hostvar.Leads)
+	return leads != "" || fault != nil
+}
 
 // VariablesRecordFile exists once the variables of a host have been applied.
 const VariablesRecordFile = CredentialsDir + "/variables.json"

@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -171,7 +172,7 @@ func TestFinalCheckOfInitDoesNotUseUnsavedCredentials(t *testing.T) {
 	clustertest.Exec(t, server.URL("postgres"), "CREATE DATABASE orders")
 
 	in, slack := newInstaller(t, server.URL("orders"))
-	in.vars[rehearsalVariable] = server.URL("postgres")
+	in.vars[hostvar.RehearsalURL] = server.URL("postgres")
 	in.vars["DBBOT_STATE_URL"] = server.URL("postgres")
 	in.vars["SENTRY_AUTH_TOKEN"] = "for-another-program"
 	for name, value := range newAccessKey("good", sessionTokenVariable, "token") {
@@ -185,7 +186,7 @@ func TestFinalCheckOfInitDoesNotUseUnsavedCredentials(t *testing.T) {
 	expectParts(t, output, "are temporary", "has no credentials", "Not saved: DBBOT_STATE_URL.",
 		"Verdict: critical. dbbot was not started")
 	expectParts(t, in.readFile(t, "dbbot.yml"), "channel: C0ORDERS")
-	expectParts(t, in.readFile(t, "credentials/"+rehearsalVariable), server.URL("postgres"))
+	expectParts(t, in.readFile(t, "credentials/"+hostvar.RehearsalURL), server.URL("postgres"))
 	if !isFileMissing(filepath.Join(in.dir, "credentials/SENTRY_AUTH_TOKEN")) {
 		t.Error("init has saved a token that the configuration does not need")
 	}

@@ -204,6 +204,11 @@ func (s *setupRun) addBackups(ctx context.Context) error {
 	if err := s.extendDatabases(ctx, lacksBackups, func(d *databaseSetup) { d.newStore = store }); err != nil {
 		return err
 	}
+	return s.finishNewStores(ctx)
+}
+
+// finishNewStores saves the keys of buckets first, because encryption looks for earlier backups there.
+func (s *setupRun) finishNewStores(ctx context.Context) error {
 	if err := s.saveCloudCredentials(ctx); err != nil {
 		return err
 	}

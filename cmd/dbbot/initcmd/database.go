@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/audit"
+	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/statedb"
@@ -35,6 +36,7 @@ type databaseSetup struct {
 	schedule        backupSchedule // the zero value means defaultSchedule
 	skipsRehearsals bool
 	skipsStatistics bool
+	wantsEncryption bool
 	roleDecision    roleDecision
 	newHealth       []string // endpoints of the application
 }
@@ -148,6 +150,8 @@ func (s *setupRun) addSettingsAndCreateRoles(ctx context.Context, d databaseSetu
 		return err
 	}
 
+	d.wantsEncryption = s.encryptsByDefault()
+	d.skipsStatistics = s.isUnattended && s.isSwitchedOff(hostvar.Statistics)
 	plan, err := s.planDatabase(ctx, &d)
 	if err == nil && s.process.IsInteractive {
 		plan, err = s.reviewDatabase(ctx, &d, plan)
@@ -253,9 +257,6 @@ func (s *setupRun) secretVariableName(d config.Database, name string) string {
 	return strings.ToUpper(strings.NewReplacer("-", "_", ".", "_").Replace(d.Name)) + "_" + name
 }
 
-// rehearsalVariable has the address of a server for rehearsals with rows, if there is one.
-const rehearsalVariable = "REHEARSAL_URL"
-
 // missingSettings returns the YAML lines that a database still needs, without indentation.
 func (s *setupRun) missingSettings(d databaseSetup, variablesByDuty map[string]string) (lines string) {
 	if d.URL == "" {
@@ -272,8 +273,8 @@ func (s *setupRun) missingSettings(d databaseSetup, variablesByDuty map[string]s
 		if d.skipsRehearsals {
 			rehearsal = ""
 		} else if !strings.HasPrefix(d.Provider, "neon://") && (d.newStore != "" || d.Backup != nil) {
-			if address, _ := s.process.Env(rehearsalVariable); address != "" {
-				rehearsal += ", rehearsal_url: \"${" + rehearsalVariable + "}\""
+			if address, _ := s.process.Env(hostvar.RehearsalURL); address != "" {
+				rehearsal += ", rehearsal_url: \"${" + hostvar.RehearsalURL + "}\""
 			}
 		}
 

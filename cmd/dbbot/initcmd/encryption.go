@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"filippo.io/age"
+
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/cmd/dbbot/state"
@@ -14,29 +16,121 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/service"
+	"github.com/dbbot/dbbot/ops/hostvar"
 )
 
-const identityVariable = "DBBOT_AGE_IDENTITY"
+// listEncryptionRows is for a new store. Only a person's choice creates a key, because its loss makes backups useless.
+func (s *setupRun) listEncryptionRows(d *databaseSetup) []summaryRow {
+	if d.newStore == "" || s.Encrypt {
+		return nil
+	}
 
-func lacksEncryption(d config.Database) bool {
-	return d.Backup != nil && d.Backup.Store != "" && len(d.Backup.EncryptTo) == 0
+	text := "off. Change this line to create a key and encrypt backups"
+	switch {
+	case d.wantsEncryption && s.hasIdentity():
+		text = "on, with the key in " + hostvar.AgeIdentity + ", of which dbbot keeps a copy"
+	case d.wantsEncryption:
+		text = "on. dbbot creates a key, of which you must keep a copy"
+	case s.hasIdentity():
+		text = "off"
+	}
+	return []summaryRow{{"Encryption", text, toggle(&d.wantsEncryption)}}
 }
 
-// offerEncryption is for a new configuration with an old store, as after the loss of a machine.
-func (s *setupRun) offerEncryption(ctx context.Context) error {
-	for _, d := range s.filterDatabases(lacksEncryption) {
-		keys := s.chooseRecipients(d.Name, s.findEarlierRecipients(ctx, d.Database))
-		if len(keys) == 0 {
+func (s *setupRun) readIdentity() ops.Secret {
+	return backup.RepairIdentity(s.readKnownSecret(hostvar.AgeIdentity))
+}
+
+func (s *setupRun) hasIdentity() bool { return s.readIdentity() != "" }
+
+// encryptsByDefault applies only to a new store.
+func (s *setupRun) encryptsByDefault() bool {
+	return s.hasIdentity() && !s.isSwitchedOff(hostvar.Encrypt)
+}
+
+// offerEncryption prefers the keys of earlier backups, which a store has after the loss of a machine.
+func (s *setupRun) offerEncryption(ctx context.Context) (err error) {
+	for _, d := range s.databases {
+		configured := s.cfg.Database(d.Name)
+		if !configured.LacksEncryption() {
 			continue
 		}
 
-		list := "[" + strings.Join(ops.Map(keys, formatValue), ", ") + "]"
-		path := s.databasePath(d.Database) + ".backup.encrypt_to"
-		if err := s.writeEdit(setSetting(s.configText, path, list)); err != nil {
+		isNewAndWanted := d.newStore != "" && d.wantsEncryption
+		if s.isFirstStart { // an unfinished start may have added the store
+			isNewAndWanted = s.encryptsByDefault()
+		}
+
+		if keys := s.chooseRecipients(d.Name, s.findEarlierRecipients(ctx, configured)); len(keys) > 0 {
+			err = s.writeRecipients(configured, keys)
+		} else if isNewAndWanted {
+			err = s.turnOnEncryption(configured)
+		}
+		if err != nil {
 			return err
 		}
-		s.prompt.printParagraph("New backups of " + d.Name + " are encrypted.")
 	}
+	return nil
+}
+
+func (s *setupRun) addEncryption(context.Context) error {
+	if len(s.filterDatabases(lacksBackups)) == len(s.databases) {
+		return terminal.NewUsageError("--encrypt needs backups.", "Add --backups with a bucket or a folder.")
+	}
+
+	for _, d := range s.chooseDatabases(s.filterDatabases(config.Database.LacksEncryption)) {
+		if err := s.turnOnEncryption(d.Database); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// turnOnEncryption uses the known key, else the offline keys of another database, else a new key.
+func (s *setupRun) turnOnEncryption(d config.Database) error {
+	if keys := backup.PublicKeys(d.Backup.Identity); len(keys) > 0 {
+		if s.hasVariablesOfService() || s.isSaved(hostvar.AgeIdentity) || d.Backup.Identity != s.readIdentity() {
+			return s.writeRecipients(d, keys[:1])
+		}
+		return s.storeKeyAndEncrypt(d, d.Backup.Identity, keys[0]) // only this shell has it
+	}
+
+	for _, other := range s.cfg.Databases {
+		if other.Backup != nil && len(other.Backup.EncryptTo) > 0 {
+			return s.writeRecipients(d, other.Backup.EncryptTo)
+		}
+	}
+
+	key, err := age.GenerateX25519Identity()
+	if err != nil {
+		return &ops.Error{Message: "dbbot could not create a key.", Hint: "Run the same command again.", Cause: err}
+	}
+	return s.storeKeyAndEncrypt(d, ops.Secret(key.String()), key.Recipient().String())
+}
+
+// storeKeyAndEncrypt writes the key first, so that no backup is encrypted to a key that nobody has.
+func (s *setupRun) storeKeyAndEncrypt(d config.Database, identity ops.Secret, publicKey string) error {
+	s.keepSecret(hostvar.AgeIdentity, identity)
+	if err := s.saveNewSecrets(); err != nil {
+		return err
+	}
+	if err := s.writeRecipients(d, []string{publicKey}); err != nil {
+		return err
+	}
+
+	path := ops.PrintableName(terminal.AbsolutePath(s.pathOfSecret(hostvar.AgeIdentity)))
+	fmt.Fprintln(s.process.Stderr, "Their key is in this file:\n  "+path)
+	s.prompt.printParagraph("Keep a copy away from this machine, for example in a password manager. " +
+		"Without the key, nobody can restore these backups.")
+	return nil
+}
+
+func (s *setupRun) writeRecipients(d config.Database, keys []string) error {
+	list := "[" + strings.Join(ops.Map(keys, formatValue), ", ") + "]"
+	if err := s.writeSettings(list, s.databasePath(d)+".backup.encrypt_to"); err != nil {
+		return err
+	}
+	s.prompt.printParagraph("New backups of " + d.Name + " are encrypted.")
 	return nil
 }
 
@@ -68,7 +162,7 @@ func (s *setupRun) chooseRecipients(database string, earlier []string) []string 
 		return nil
 	}
 	if !s.process.IsInteractive {
-		return listMatchingKeys(s.readKnownSecret(identityVariable), earlier)
+		return listMatchingKeys(s.readIdentity(), earlier)
 	}
 
 	fmt.Fprintln(s.process.Stderr, "Earlier backups in the store are encrypted to:")
@@ -79,7 +173,7 @@ func (s *setupRun) chooseRecipients(database string, earlier []string) []string 
 		return nil
 	}
 
-	if !s.isSaved(identityVariable) {
+	if !s.isSaved(hostvar.AgeIdentity) {
 		s.askForIdentity(earlier)
 	}
 	return earlier
@@ -103,7 +197,7 @@ func (s *setupRun) askForIdentity(recipients []string) {
 		if len(listMatchingKeys(identity, recipients)) == 0 {
 			return "That file has no private key for these backups. Name the file that age-keygen wrote."
 		}
-		s.keepSecret(identityVariable, identity)
+		s.keepSecret(hostvar.AgeIdentity, identity)
 		return ""
 	})
 }

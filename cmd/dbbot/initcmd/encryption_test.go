@@ -3,6 +3,7 @@ package initcmd
 import (
 	"bufio"
 	"io"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -11,6 +12,11 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/hostvar"
+	"github.com/dbbot/dbbot/ops/testkit"
+	"github.com/dbbot/dbbot/ops/testkit/hosted"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
@@ -31,7 +37,7 @@ func TestInitTakesKeysFromTheStoreOnlyWithConsentOrProof(t *testing.T) {
 		"key stays offline":       {typed: "\n\n", want: earlier},
 	} {
 		process := &terminal.Process{
-			Env:           configtest.NewEnvironment(map[string]string{identityVariable: test.identity}),
+			Env:           configtest.NewEnvironment(map[string]string{hostvar.AgeIdentity: test.identity}),
 			Stderr:        io.Discard,
 			IsInteractive: test.typed != "",
 		}
@@ -42,4 +48,49 @@ func TestInitTakesKeysFromTheStoreOnlyWithConsentOrProof(t *testing.T) {
 			t.Errorf("%s: got %q and %d secrets, want %q and none", name, got, len(s.newSecrets), test.want)
 		}
 	}
+}
+
+func TestInitCreatesKeyFromSummaryOrMenu(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+
+	for name, answers := range map[string][]string{
+		"summary": {summaryQuestion, "encryption", summaryQuestion, "", menuQuestion, "q"},
+		"menu":    {summaryQuestion, "", menuQuestion, "encryption", menuQuestion, "q"},
+	} {
+		in, slack := newInstaller(t, hosted.StartNeon(t).OwnerURL())
+		in.addSlackTokens(slack)
+		flags := []string{"--migrations", in.app, "--backups", t.TempDir(), "--lead", "lee", "--channel", "orders"}
+		output := in.runAtTerminal(t, flags, answers...)
+
+		const keyFile = "credentials/" + hostvar.AgeIdentity
+		keys := backup.PublicKeys(ops.Secret(in.readFile(t, keyFile)))
+		if len(keys) != 1 {
+			t.Fatalf("%s: got %d keys, want 1", name, len(keys))
+		}
+		expectParts(t, in.readFile(t, "dbbot.yml"), "encrypt_to: ["+keys[0]+"]")
+		expectParts(t, output, filepath.Join(in.dir, keyFile), "Keep a copy away from this machine")
+		expectNoParts(t, output, "AGE-SECRET-KEY")
+	}
+}
+
+func TestScriptWithKeyEncryptsOnlyNewStore(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	private, public := createKey()
+	neon := hosted.StartNeon(t)
+	in, slack := newInstaller(t, neon.OwnerURL())
+	in.addSlackTokens(slack)
+	in.runInit(t, "\nlee, mia\norders\nno\n", "backups", t.TempDir())
+
+	in.vars[hostvar.AgeIdentity] = private
+	expectParts(t, in.runInit(t, "no\n"), "dbbot init --encrypt")
+	expectNoParts(t, in.readFile(t, "dbbot.yml"), public)
+
+	in.vars["DIRECT_URL"] = neon.AddNeonDatabase(t, "reports").OwnerURL()
+	in.runInit(t, "yes\nno\n", "backups", t.TempDir())
+	if got := strings.Count(in.readFile(t, "dbbot.yml"), public); got != 1 {
+		t.Errorf("%d databases are encrypted, want only the new one", got)
+	}
+	expectParts(t, in.readFile(t, "credentials/"+hostvar.AgeIdentity), private)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
@@ -22,12 +23,12 @@ func (s *setupRun) addStaging(ctx context.Context) error {
 	switch {
 	case s.remainingTask != "":
 		return nil
-	case s.readKnownSecret(stagingURLVariable) != "":
+	case s.readKnownSecret(hostvar.StagingURL) != "":
 		return s.addStagingFromVariable(ctx)
 	case !s.lacksEnvironment(staging):
 		return nil
 	case !s.process.IsInteractive:
-		return terminal.NewUsageError("--staging needs "+stagingURLVariable+".",
+		return terminal.NewUsageError("--staging needs "+hostvar.StagingURL+".",
 			"Set it to staging's connection string with the owner's login.")
 	}
 	return s.askForAndAddEnvironment(ctx, staging)
@@ -99,7 +100,7 @@ func (s *setupRun) addEnvironment(ctx context.Context, d databaseSetup) (err err
 		}
 	}
 	if added := s.databases[len(s.databases)-1]; added.newStore != "" {
-		return s.saveCloudCredentials(ctx)
+		return s.finishNewStores(ctx)
 	}
 	return nil
 }
@@ -108,7 +109,7 @@ func (s *setupRun) addEnvironment(ctx context.Context, d databaseSetup) (err err
 func (s *setupRun) suggestBranch(ctx context.Context, address, environment string) string {
 	switch {
 	case s.isUnattended:
-		return s.readKnownSecret(stagingBranchVariable).Reveal()
+		return s.readKnownSecret(hostvar.StagingBranch).Reveal()
 	case s.StagingBranch != "" && environment == staging:
 		return s.StagingBranch
 	case s.tryBranch(ctx, address, environment) == nil:

@@ -9,11 +9,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/project"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
-)
-
-const (
-	redisVariable     = "REDIS_URL"
-	heartbeatVariable = "DBBOT_HEARTBEAT_URL"
+	"github.com/dbbot/dbbot/ops/hostvar"
 )
 
 // addHealth gives the flag's endpoint to the run's first database, if an address has chosen that.
@@ -40,12 +36,12 @@ func (s *setupRun) addHealthEndpoints(d config.Database, endpoints []string) err
 
 // addHeartbeat takes the address from a variable, because it is a secret.
 func (s *setupRun) addHeartbeat(context.Context) error {
-	address, err := terminal.ReadSecretVariable(s.process, heartbeatVariable)
+	address, err := terminal.ReadSecretVariable(s.process, hostvar.HeartbeatURL)
 	if err != nil {
 		return err
 	}
 
-	address = cmp.Or(address, s.readKnownSecret(heartbeatVariable))
+	address = cmp.Or(address, s.readKnownSecret(hostvar.HeartbeatURL))
 	if address == "" {
 		address = s.prompt.onlyAtTerminal().readSecret(
 			"Create a monitor at Healthchecks, Better Stack or Uptime Kuma, for one minute.\n" +
@@ -55,30 +51,31 @@ func (s *setupRun) addHeartbeat(context.Context) error {
 	case address == "" && s.process.IsInteractive:
 		return nil
 	case address == "":
-		return terminal.NewUsageError("--heartbeat needs "+heartbeatVariable+".", "Set it to your monitor's address.")
+		return terminal.NewUsageError("--heartbeat needs "+hostvar.HeartbeatURL+".",
+			"Set it to your monitor's address.")
 	}
 
-	text, err := setSetting(s.configText, "heartbeat_url", "${"+heartbeatVariable+"}")
+	text, err := setSetting(s.configText, "heartbeat_url", "${"+hostvar.HeartbeatURL+"}")
 	if err != nil {
 		return err
 	}
-	return s.writeConfig(text, map[string]string{heartbeatVariable: address.Reveal()})
+	return s.writeConfig(text, map[string]string{hostvar.HeartbeatURL: address.Reveal()})
 }
 
 func (s *setupRun) findRedisAddress() ops.Secret {
-	return cmp.Or(config.FindVariable(s.process.Env, redisVariable, project.ListLocalPackages()...), s.cfg.Redis.URL)
+	return cmp.Or(config.FindVariable(s.process.Env, hostvar.RedisURL, project.ListLocalPackages()...), s.cfg.Redis.URL)
 }
 
 func (s *setupRun) addRedis(context.Context) error {
 	address := s.findRedisAddress()
 	if address == "" {
-		return terminal.NewUsageError("--redis needs "+redisVariable+".",
+		return terminal.NewUsageError("--redis needs "+hostvar.RedisURL+".",
 			"Set it, or name a file that contains it: --env-file=.env")
 	}
 
-	text, err := setSetting(s.configText, "redis.url", "${"+redisVariable+"}")
+	text, err := setSetting(s.configText, "redis.url", "${"+hostvar.RedisURL+"}")
 	if err != nil {
 		return err
 	}
-	return s.writeConfig(text, map[string]string{redisVariable: address.Reveal()})
+	return s.writeConfig(text, map[string]string{hostvar.RedisURL: address.Reveal()})
 }

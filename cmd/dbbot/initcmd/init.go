@@ -1,4 +1,5 @@
 // Package initcmd is `dbbot init`, which asks questions and writes the configuration. Read init.go first: it lists the steps.
+// features.go lists what a team can turn on, at a terminal or with the variables of a host.
 //
 // Scripts pipe their answers in a fixed order: the folder of migrations, the address, backups, roles, Slack's tokens, approvers,
 // channel and start. So all other questions are asked only at a terminal, and have a safe default.
@@ -17,6 +18,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/project"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
@@ -29,6 +31,7 @@ type Command struct {
 	Migrations    string `placeholder:"FOLDER"`
 	Repository    string `placeholder:"URL"`
 	Backups       string `placeholder:"STORE"`
+	Encrypt       bool   `help:"Encrypts backups, with the key in DBBOT_AGE_IDENTITY or a new one."`
 	Staging       bool   `help:"Adds staging, with its connection string in STAGING_DATABASE_URL."`
 	StagingBranch string `name:"staging-branch" placeholder:"NAME" help:"With --staging: its git branch."`
 	Comments      bool   `help:"Comments on pull requests that change migrations."`
@@ -103,6 +106,7 @@ type setupRun struct {
 	lacksCloudKey       bool   // somebody has given none, and the machine has no role that works
 
 	isUnattended bool   // nobody can answer, so the variables are the consent
+	isFirstStart bool   // the variables set up a new installation
 	unlockFolder func() // lets a waiting dbbot read the configuration
 }
 
@@ -172,7 +176,7 @@ func (c Command) hasFlagsForOneDatabase() bool {
 }
 
 func (c Command) hasFlagsForInstallation() bool {
-	return c.Staging || c.Comments || c.Statuses || c.Export || c.Heartbeat || c.Live
+	return c.Encrypt || c.Staging || c.Comments || c.Statuses || c.Export || c.Heartbeat || c.Live
 }
 
 func (s *setupRun) applyFlagsAboutPeople(ctx context.Context) error {
@@ -192,8 +196,7 @@ func (s *setupRun) runSteps(ctx context.Context) error {
 	steps := []func(context.Context) error{
 		s.replaceEndingTokens,
 		s.configureDatabase,
-		s.saveCloudCredentials,
-		s.offerEncryption,
+		s.finishNewStores,
 		s.askAboutTeam,
 		s.writeTeam,
 		s.addRequestedFeatures,
@@ -221,15 +224,17 @@ var errInterrupted = &ops.Error{
 
 func (c Command) checkFlags() error {
 	_, areColumnsValid := parseColumns(c.Hide)
+	hide := hostvar.Choose(hostvar.Hide, "--hide")
 	switch {
 	case c.Repository != "" && c.Migrations != "":
 		return terminal.NewUsageError("--repository and --migrations both say where the migrations are.", "Remove one of them.")
 	case c.Hide != "" && c.Query == "":
-		return terminal.NewUsageError("--hide needs --query.", "Add --query with a group, such as --query leads.")
+		return terminal.NewUsageError(hide+" needs "+hostvar.Choose(hostvar.Query, "--query")+".",
+			hostvar.Advise(hostvar.Query, "Add --query with a group, such as --query leads."))
 	case c.StagingBranch != "" && !c.Staging:
 		return terminal.NewUsageError("--staging-branch needs --staging.", "Add --staging.")
 	case !areColumnsValid:
-		return terminal.NewUsageError("--hide has a name that is no column.", columnRule)
+		return terminal.NewUsageError(hide+" has a name that is no column.", columnRule)
 	}
 	return nil
 }

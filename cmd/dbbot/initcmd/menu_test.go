@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/hosted"
@@ -106,8 +107,8 @@ func TestInitAddsFeaturesWithFlagsAndNoAnswers(t *testing.T) {
 	expectParts(t, run("--comments"), "--comments needs migrations in a repository at GitHub")
 	expectParts(t, run("--break-glass"), "Break glass is on", "restart it")
 
-	in.vars[stagingURLVariable] = neon.AddNeonDatabase(t, "trial").OwnerURL()
-	in.vars[heartbeatVariable] = "https://127.0.0.1:1/ping/5bf66975"
+	in.vars[hostvar.StagingURL] = neon.AddNeonDatabase(t, "trial").OwnerURL()
+	in.vars[hostvar.HeartbeatURL] = "https://127.0.0.1:1/ping/5bf66975"
 	expectParts(t, run("--staging", "--heartbeat", "--export"), "To start it")
 	expectParts(t, in.readFile(t, "dbbot.yml"), "name: shop-staging", "heartbeat_url:", "export: {allow: [leads]}")
 	in.expectRun(t, 0, "Nothing is missing", "ask", "setup", "shop-staging")

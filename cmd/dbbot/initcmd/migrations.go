@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/project"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrate"
 	gitrepo "github.com/dbbot/dbbot/ops/migrate/git"
@@ -22,7 +23,7 @@ import (
 )
 
 const (
-	gitTokenVariable = "GIT_TOKEN"
+	gitTokenVariable = hostvar.GitToken
 	gitKeyVariable   = "GIT_SSH_KEY"
 	gitHubPrefix     = "https://github.com/"
 	gitHubSSHPrefix  = "git@github.com:"
@@ -45,7 +46,9 @@ func (s *setupRun) findMigrations(ctx context.Context) (found migrate.Folder, er
 	if s.Repository != "" {
 		folders := s.searchTypedRepository(ctx, s.Repository)
 		if len(folders) == 0 && !s.isRepositoryRead {
-			return found, terminal.NewUsageError("--repository leads to no migrations.", "Check the address. For a private repository, set GIT_TOKEN.")
+			option := hostvar.Choose(hostvar.Repository, "--repository")
+			return found, terminal.NewUsageError(option+" leads to no migrations.",
+				"Check the address. For a private repository, set GIT_TOKEN.")
 		}
 		return s.chooseMigrations(folders, nil), nil
 	}
@@ -96,7 +99,8 @@ func (s *setupRun) chooseMigrations(folders []migrate.Folder, searchError error)
 	}
 
 	terminal.PrintError(s.process.Stderr, searchError)
-	fmt.Fprintln(s.process.Stderr, "No migrations are configured. To add them, run: dbbot init --migrations FOLDER")
+	fmt.Fprintln(s.process.Stderr, "No migrations are configured.",
+		hostvar.Advise(hostvar.Repository, "To add them, run: dbbot init --migrations FOLDER"))
 	return none
 }
 

@@ -11,10 +11,9 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/platform/neon"
 )
-
-const neonKeyVariable = "NEON_API_KEY"
 
 // neonIdentity is what a server at Neon knows about itself.
 type neonIdentity struct {
@@ -54,8 +53,8 @@ func (s *setupRun) addNeonAPI(ctx context.Context, prompt prompter) error {
 			return nil
 		}
 		if key == "" {
-			fmt.Fprintf(s.process.Stderr, "Without Neon's API key, %s gets no restore points and no alarms. "+
-				"To add it, set %s and run dbbot init again.\n", d.Name, neonKeyVariable)
+			fmt.Fprintf(s.process.Stderr, "Without Neon's API key, %s gets no restore points and no alarms. %s\n",
+				d.Name, hostvar.Advise(hostvar.NeonKey, "To add it, set NEON_API_KEY and run dbbot init again."))
 			return nil
 		}
 		if s.NeonAPI != "" && s.cfg.Platform.Neon.API == "" {
@@ -64,7 +63,7 @@ func (s *setupRun) addNeonAPI(ctx context.Context, prompt prompter) error {
 			}
 		}
 		text := insertDatabaseSettings(s.configText, d.Database, fmt.Sprintf("provider: %q\n", provider))
-		if err := s.writeConfig(text, map[string]string{neonKeyVariable: key.Reveal()}); err != nil {
+		if err := s.writeConfig(text, map[string]string{hostvar.NeonKey: key.Reveal()}); err != nil {
 			return err
 		}
 	}

@@ -6,8 +6,8 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
-	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/hosted"
@@ -71,15 +71,11 @@ func TestSetupFromVariablesUsesOneLoginOnlyIfAsked(t *testing.T) {
 	in, slack := newInstaller(t, "")
 	in.vars = configtest.WithVariables(slack, "DATABASE_URL", hosted.StartOwn(t).OwnerURL(),
 		"DBBOT_LEADS", "Lee, Mia", "DBBOT_CHANNEL", "orders", "DBBOT_BACKUPS", t.TempDir())
-	setUp := func() error {
-		process := &terminal.Process{Env: configtest.NewEnvironment(in.vars), Stdout: t.Output(), Stderr: t.Output()}
-		return SetUpFromVariables(t.Context(), process, in.dir)
-	}
 
-	expectParts(t, ops.ErrorMessageWithHint(setUp(), ""), "set DBBOT_ONE_LOGIN to true")
+	expectParts(t, ops.ErrorMessageWithHint(in.setUpFromVariables(t), ""), "set DBBOT_ONE_LOGIN to true")
 
-	in.vars[oneLoginVariable] = "true"
-	testkit.FailOnError(t, setUp())
+	in.vars[hostvar.OneLogin] = "true"
+	testkit.FailOnError(t, in.setUpFromVariables(t))
 	in.restart(t, "")
 	if code, out, errs := programtest.Run(t, in.vars, "check", "-c", filepath.Join(in.dir, "dbbot.yml")); code != 0 {
 		t.Errorf("dbbot check: exit %d, want 0:\n%s%s", code, out, errs)

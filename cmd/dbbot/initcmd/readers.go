@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/policy"
 )
 
@@ -73,7 +74,7 @@ func (s *setupRun) findReaders(ctx context.Context, flag string) (found readers,
 	ids := ops.Map(people, func(person ops.Person) string { return person.ID.User })
 	chosen, problem := matchNames(listNames(people), ids, strings.Join(names, ","))
 	if problem != "" {
-		return readers{}, terminal.NewUsageError(problem+" in --query.",
+		return readers{}, terminal.NewUsageError(problem+" in "+hostvar.Choose(hostvar.Query, "--query")+".",
 			"Name "+policy.JoinWithOr(s.listGroups())+". For a person, write the whole name or the member id.")
 	}
 
@@ -129,8 +130,8 @@ func (s *setupRun) findGroupForReaders(ids []string) string {
 
 // applyNamedReaders updates the group of the people in the variable, and returns the groups that may query.
 func (v *variablesRun) applyNamedReaders(ctx context.Context) []string {
-	groups, names := v.separateGroups(v.read(queryVariable))
-	ids := v.findIDs(queryVariable, names, func(name string) (string, error) {
+	groups, names := v.separateGroups(v.read(hostvar.Query))
+	ids := v.findIDs(hostvar.Query, names, func(name string) (string, error) {
 		found, err := v.findReaders(ctx, name)
 		if err != nil {
 			return "", err
@@ -142,7 +143,7 @@ func (v *variablesRun) applyNamedReaders(ctx context.Context) []string {
 	}
 
 	v.applySetting(variableSetting{
-		variable: queryVariable,
+		variable: hostvar.Query,
 		scope:    "people",
 		kind:     accessList,
 		path:     "groups." + readersGroup + ".users",

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/hosted"
 )
@@ -27,13 +28,13 @@ func TestInitAcceptsPeopleAsReadersAndCopiesHiddenColumnsToStaging(t *testing.T)
 		"query_readers: {users: [U0BEN]}", "query: {allow: [leads, query_readers]}")
 
 	delete(in.vars, "DIRECT_URL")
-	in.vars[stagingURLVariable] = neon.AddNeonDatabase(t, "trial").OwnerURL()
+	in.vars[hostvar.StagingURL] = neon.AddNeonDatabase(t, "trial").OwnerURL()
 	run("--staging")
 	if text := in.readFile(t, "dbbot.yml"); strings.Count(text, `hide: ["users.email"]`) != 2 {
 		t.Errorf("want the hidden column in both databases, got:\n%s", text)
 	}
 
-	in.vars["DIRECT_URL"] = in.vars[stagingURLVariable]
+	in.vars["DIRECT_URL"] = in.vars[hostvar.StagingURL]
 	expectParts(t, run("--query", "ana", "--hide", "*.phone"), "in shop-staging.")
 	expectParts(t, in.readFile(t, "dbbot.yml"),
 		"query_readers: {users: [U0BEN]}", "query_readers_2: {users: [U0ANA]}",

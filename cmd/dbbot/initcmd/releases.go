@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/platform/rest"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
@@ -71,9 +72,10 @@ func (s *setupRun) canAddReleases() bool {
 
 // addReleases adds the application at Vercel that uses the production database, unless there are applications already.
 func (s *setupRun) addReleases(ctx context.Context) error {
+	option := hostvar.Choose(hostvar.Vercel, "--vercel")
 	if !s.canAddReleases() {
-		fmt.Fprintln(s.process.Stderr,
-			"--vercel has no effect: it adds only the first application, and only for a production database.")
+		fmt.Fprintln(s.process.Stderr, option,
+			"has no effect: it adds only the first application, and only for a production database.")
 		return nil
 	}
 	if s.VercelAPI != "" && !config.IsSafeForToken(s.VercelAPI) {
@@ -86,7 +88,8 @@ func (s *setupRun) addReleases(ctx context.Context) error {
 	}
 	projectName, token := s.askForVercelToken(ctx, &project)
 	if token == "" && !s.process.IsInteractive {
-		return terminal.NewUsageError("Releases are not set up.", "Check --vercel, and set VERCEL_TOKEN to a token for that project.")
+		return terminal.NewUsageError("Releases are not set up.",
+			"Check "+option+", and set VERCEL_TOKEN to a token for that project.")
 	}
 	if token == "" {
 		fmt.Fprintln(s.process.Stderr, "Releases are not set up.")

@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/shell"
@@ -193,7 +194,8 @@ func (s *setupRun) assignVariables(d config.Database, addresses map[string]strin
 
 func newMissingLoginError(role string) error {
 	return terminal.NewUsageError("dbbot needs the login of "+ops.PrintableName(role)+", which owns this database. No password was changed.",
-		"Run dbbot init again with the connection string of that role.")
+		hostvar.Choose("Use the connection string of that role.",
+			"Run dbbot init again with the connection string of that role."))
 }
 
 func (ds databaseSetup) urlForRole(role, password string) string {

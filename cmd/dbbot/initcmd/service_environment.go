@@ -13,6 +13,7 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/ops/hostvar"
 )
 
 func (s *setupRun) hasSystemService(ctx context.Context) bool {
@@ -118,10 +119,10 @@ func findNeededTokens(cfg config.Config) map[string]bool {
 	return map[string]bool{
 		gitTokenVariable:        hasRepository,
 		gitKeyVariable:          hasRepository,
-		neonKeyVariable:         hasProvider("neon://"),
+		hostvar.NeonKey:         hasProvider("neon://"),
 		"SUPABASE_ACCESS_TOKEN": hasProvider("supabase://"),
 		"VERCEL_TOKEN":          len(cfg.Apps) > 0,
 		"SENTRY_AUTH_TOKEN":     slices.ContainsFunc(cfg.Apps, func(a config.App) bool { return a.Sentry != "" }),
-		rehearsalVariable:       true, // it is read only if the file names it
+		hostvar.RehearsalURL:    true, // it is read only if the file names it
 	}
 }

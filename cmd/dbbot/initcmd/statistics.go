@@ -50,9 +50,11 @@ func listStatisticsRows(d *databaseSetup, state statisticsState) []summaryRow {
 	return []summaryRow{{label, text, refuseChange}}
 }
 
-// addAcceptedStatistics creates the extension of the summary if it has not come with the roles.
+// addAcceptedStatistics creates the extension of the summary if it has not come with the roles. A first start from
+// variables has the same default.
 func (s *setupRun) addAcceptedStatistics(ctx context.Context, d databaseSetup) error {
-	if !s.process.IsInteractive || d.skipsStatistics || s.remainingTask != "" {
+	hasDefault := s.process.IsInteractive || s.isFirstStart
+	if !hasDefault || d.skipsStatistics || s.remainingTask != "" {
 		return nil
 	}
 

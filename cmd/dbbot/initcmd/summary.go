@@ -33,7 +33,8 @@ func (s *setupRun) reviewDatabase(ctx context.Context, d *databaseSetup, plan ro
 		}
 
 		rows := slices.Concat(s.listIdentityRows(ctx, d), s.listMigrationRows(ctx, d), s.listBackupRows(d),
-			s.listRoleRows(d, plan), listStatisticsRows(d, statistics), s.listTeamRows(ctx), s.listHealthRows(d))
+			s.listEncryptionRows(d), s.listRoleRows(d, plan), listStatisticsRows(d, statistics), s.listTeamRows(ctx),
+			s.listHealthRows(d))
 		isAccepted, err := s.askAboutSummary(rows)
 		if err != nil {
 			return plan, err

@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/hostvar"
 )
 
 const (
@@ -47,9 +48,9 @@ type variablesRun struct {
 func ApplyVariables(ctx context.Context, p *terminal.Process, dir string) []config.VariableProblem {
 	v := &variablesRun{setupRun: &setupRun{Command: Command{Dir: dir}, process: p}}
 	v.readRecord()
-	if v.read(leadsVariable) == "" {
+	if v.read(hostvar.Leads) == "" {
 		if v.hasRecord {
-			v.addProblem(leadsVariable+" is not set, so "+config.DefaultFile+" holds for all settings",
+			v.addProblem(hostvar.Leads+" is not set, so "+config.DefaultFile+" holds for all settings",
 				"Set it again. To use only the file, delete "+recordFile+".", "")
 		}
 		return v.problems
@@ -65,17 +66,38 @@ func ApplyVariables(ctx context.Context, p *terminal.Process, dir string) []conf
 
 	ctx, cancel := context.WithTimeout(ctx, variablesTimeout)
 	defer cancel()
-	v.applyTokens()
-	v.applyPeopleAndChannel(ctx)
-	v.applyDatabases(ctx)
+	v.applyFeatures(ctx)
 	v.reportFailure("The variables", v.writeRecord())
 	return v.problems
 }
 
-func (v *variablesRun) read(name string) string {
-	value, _, fault := config.Environment(v.process.Env).Get(name)
+func (v *variablesRun) applyFeatures(ctx context.Context) {
+	for _, variable := range v.listFeatureVariables(ctx) {
+		if variable.isToken {
+			v.applySecret(variable.name, "")
+		}
+	}
+
+	features := v.listFeatures(ctx)
+	first := v.findDatabase(hostvar.DatabaseURL, v.cfg.Databases[0].Name)
+	for _, f := range features {
+		f.apply(first, ctx)
+	}
+
+	second := first.findStaging()
+	for _, f := range features {
+		if f.isForStaging && second.isWantedAndConfigured() {
+			f.apply(second, ctx)
+		}
+	}
+}
+
+func (s *setupRun) read(name string) string { return readVariable(s.process, name) }
+
+func readVariable(p *terminal.Process, name string) string {
+	value, _, fault := p.Env.Get(name)
 	if fault != nil { // an invalid value must not count as a removed one
-		value, _ = v.process.Env(name)
+		value, _ = p.Env(name)
 	}
 	return value
 }
@@ -125,6 +147,11 @@ func (v *variablesRun) reportFailure(variable string, err error) {
 
 func (v *variablesRun) reportThatFileHolds(variable string) {
 	v.addProblem(variable+" differs from "+config.DefaultFile+", and the file holds", "Give both the same value.", "")
+}
+
+func (v *variablesRun) reportMissingVariable(variable, missing string) {
+	v.addProblem(variable+" has no effect without "+missing,
+		"Set "+missing+" to "+hostvar.DescribeValue(missing)+".", "")
 }
 
 type settingKind int
@@ -267,6 +294,12 @@ func (v *variablesRun) readSwitch(variable string) (isOn, isValid bool) {
 		v.addProblem(variable+" is not valid, so "+config.DefaultFile+" holds", "Set it to true or false.", "")
 	}
 	return isOn, isValid
+}
+
+// isSwitchedOff is for the features that are on by default.
+func (s *setupRun) isSwitchedOff(variable string) bool {
+	isOn, isValid := parseSwitch(s.read(variable))
+	return s.read(variable) != "" && isValid && !isOn
 }
 
 func parseSwitch(value string) (isOn, isValid bool) {

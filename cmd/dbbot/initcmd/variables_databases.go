@@ -9,10 +9,9 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/hostvar"
 	gitrepo "github.com/dbbot/dbbot/ops/migrate/git"
-	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
-	"github.com/dbbot/dbbot/ops/query"
 )
 
 // variableDatabase applies the variables to production or to staging. Other databases belong to the file alone.
@@ -22,23 +21,27 @@ type variableDatabase struct {
 	addressVariable string // also the scope of its settings, because a database can be renamed
 }
 
-func (v *variablesRun) applyDatabases(ctx context.Context) {
-	first := v.findDatabase(productionURLVariable, v.cfg.Databases[0].Name)
-	first.applyAddress(ctx)
-	first.applyMigrations(ctx)
-	first.applyBackupsAndHealth(ctx)
-	first.applyReleases(ctx)
-	first.applySharedSettings(ctx)
-	if name := v.read("DBBOT_NAME"); name != "" && name != first.name {
-		v.reportThatFileHolds("DBBOT_NAME") // backups and requests are stored under the name
+func (vd variableDatabase) applyProduction(ctx context.Context) {
+	vd.applyAddress(ctx)
+	if name := vd.read(hostvar.Name); name != "" && name != vd.name {
+		vd.reportThatFileHolds(hostvar.Name) // backups and requests are stored under the name
 	}
+}
 
-	second := v.findDatabase(stagingURLVariable, first.name+"-"+staging)
-	if second.addOrRemoveStaging(ctx, first.configured()) {
+func (vd variableDatabase) applyStaging(ctx context.Context) {
+	second := vd.findStaging()
+	second.addOrRemoveStaging(ctx, vd.configured())
+	if second.isWantedAndConfigured() {
 		second.applyAddress(ctx)
-		second.applyMigrations(ctx)
-		second.applySharedSettings(ctx)
 	}
+}
+
+func (vd variableDatabase) findStaging() variableDatabase {
+	return vd.findDatabase(hostvar.StagingURL, vd.name+"-"+staging)
+}
+
+func (vd variableDatabase) isWantedAndConfigured() bool {
+	return vd.read(vd.addressVariable) != "" && vd.configured().Name != ""
 }
 
 // findDatabase returns the database of the last start, else the one with the variable's address, else the one with the usual name.
@@ -47,7 +50,7 @@ func (v *variablesRun) findDatabase(variable, usualName string) variableDatabase
 	d.name = v.cfg.Database(cmp.Or(v.record.Values[variable]...)).Name
 	if setup, err := d.readSetup(); err == nil && d.name == "" {
 		found := v.findConfiguredDatabase(setup.owner)
-		if (found.Environment == staging) == (variable == stagingURLVariable) {
+		if (found.Environment == staging) == (variable == hostvar.StagingURL) {
 			d.name = found.Name
 		}
 	}
@@ -59,7 +62,7 @@ func (vd variableDatabase) configured() config.Database { return vd.cfg.Database
 
 func (vd variableDatabase) readSetup() (d databaseSetup, err error) {
 	d.Database, d.ownerURL = vd.configured(), ops.Secret(vd.read(vd.addressVariable))
-	if vd.addressVariable == productionURLVariable {
+	if vd.addressVariable == hostvar.DatabaseURL {
 		d.ownerURL, _, err = config.FindDatabaseAddress(vd.process.Env)
 	}
 	if err == nil && d.ownerURL == "" {
@@ -89,24 +92,25 @@ func (vd variableDatabase) asOwner(step func(databaseSetup) error) func() error 
 	}
 }
 
-func (vd variableDatabase) addOrRemoveStaging(ctx context.Context, first config.Database) (isWantedAndConfigured bool) {
+func (vd variableDatabase) addOrRemoveStaging(ctx context.Context, first config.Database) {
 	setting := variableSetting{
-		variable: stagingURLVariable, path: vd.databasePath(vd.configured()), current: listValue(vd.configured().Name),
+		variable: hostvar.StagingURL,
+		path:     vd.databasePath(vd.configured()),
+		current:  listValue(vd.configured().Name),
 		create: func() error {
 			vd.databases = []databaseSetup{{Database: first}}
 			for key := range vd.record.Values { // an earlier staging has had these settings
-				if strings.Contains(key, stagingURLVariable) {
+				if strings.Contains(key, hostvar.StagingURL) {
 					delete(vd.record.Values, key)
 				}
 			}
 			return vd.addStagingFromVariable(ctx)
 		},
 	}
-	if vd.read(stagingURLVariable) != "" {
+	if vd.read(hostvar.StagingURL) != "" {
 		setting.wanted = listValue(vd.name)
 	}
 	vd.applySetting(setting)
-	return setting.wanted != nil && vd.configured().Name != ""
 }
 
 // applyAddress connects only if the address differs from the stored ones, so that a start wakes no database.
@@ -185,13 +189,22 @@ func (vd variableDatabase) configuredRepository() config.Git {
 	return config.Git{}
 }
 
+func (vd variableDatabase) findRepositoryPath() string {
+	return vd.databasePath(vd.configured()) + ".migrations.git."
+}
+
 func (vd variableDatabase) applyMigrations(ctx context.Context) {
-	path, scope := vd.databasePath(vd.configured())+".migrations.git.", vd.addressVariable
-	vd.Repository = vd.read("DBBOT_REPOSITORY")
+	path := vd.findRepositoryPath()
+	scope := vd.addressVariable
+	vd.Repository = vd.read(hostvar.Repository)
 	address := gitrepo.New(gitrepo.Config{URL: completeRepositoryAddress(vd.Repository)}).Address()
 	vd.applySetting(variableSetting{
-		variable: "DBBOT_REPOSITORY", scope: scope, path: path + "url", mustStay: true,
-		current: listValue(vd.configuredRepository().URL), wanted: listValue(address),
+		variable: hostvar.Repository,
+		scope:    scope,
+		path:     path + "url",
+		mustStay: true,
+		current:  listValue(vd.configuredRepository().URL),
+		wanted:   listValue(address),
 		create: vd.asOwner(func(d databaseSetup) error {
 			folder, err := vd.findMigrations(ctx)
 			if err != nil {
@@ -208,36 +221,55 @@ func (vd variableDatabase) applyMigrations(ctx context.Context) {
 		}),
 	})
 
-	repository := vd.configuredRepository()
-	vd.applySwitch("DBBOT_COMMENTS", scope, path+"comments", repository.Comments)
-	vd.applySwitch("DBBOT_STATUSES", scope, path+"statuses", repository.Statuses)
-	if scope == stagingURLVariable {
+	if scope == hostvar.StagingURL {
 		vd.applySetting(variableSetting{
-			variable: stagingBranchVariable, scope: scope, path: path + "branch",
-			current: listValue(repository.Branch), wanted: listValue(vd.read(stagingBranchVariable)),
+			variable: hostvar.StagingBranch,
+			scope:    scope,
+			path:     path + "branch",
+			current:  listValue(vd.configuredRepository().Branch),
+			wanted:   listValue(vd.read(hostvar.StagingBranch)),
 		})
 	}
 }
 
-func (vd variableDatabase) applyBackupsAndHealth(ctx context.Context) {
-	configured, store := vd.configured(), services.StoreURL(vd.read("DBBOT_BACKUPS"))
-	path := vd.databasePath(configured)
+func (vd variableDatabase) applyStatuses(context.Context) {
+	path := vd.findRepositoryPath() + "statuses"
+	vd.applySwitch(hostvar.Statuses, vd.addressVariable, path, vd.configuredRepository().Statuses)
+}
+
+func (vd variableDatabase) applyComments(context.Context) {
+	path := vd.findRepositoryPath() + "comments"
+	vd.applySwitch(hostvar.Comments, vd.addressVariable, path, vd.configuredRepository().Comments)
+}
+
+func (vd variableDatabase) applyBackups(ctx context.Context) {
+	store := services.StoreURL(vd.read(hostvar.Backups))
 	vd.applySetting(variableSetting{
-		variable: "DBBOT_BACKUPS", path: path + ".backup.store", mustStay: true,
-		current: listValue(cmp.Or(configured.Backup, &config.Backup{}).Store), wanted: listValue(store),
+		variable: hostvar.Backups,
+		path:     vd.databasePath(vd.configured()) + ".backup.store",
+		mustStay: true,
+		current:  listValue(cmp.Or(vd.configured().Backup, &config.Backup{}).Store),
+		wanted:   listValue(store),
 		create: vd.asOwner(func(d databaseSetup) error {
 			d.newStore = store
 			return vd.addSettingsAndCreateRoles(ctx, d)
 		}),
 	})
+}
+
+func (vd variableDatabase) applyHealth(context.Context) {
 	vd.applySetting(variableSetting{
-		variable: "DBBOT_HEALTH", kind: plainList, path: path + ".health", current: configured.Health, wanted: splitList(vd.read("DBBOT_HEALTH")),
+		variable: hostvar.Health,
+		kind:     plainList,
+		path:     vd.databasePath(vd.configured()) + ".health",
+		current:  vd.configured().Health,
+		wanted:   splitList(vd.read(hostvar.Health)),
 	})
 }
 
 // applyReleases keeps an application without the variable, because its builds may wait for dbbot.
 func (vd variableDatabase) applyReleases(ctx context.Context) {
-	const variable = "DBBOT_VERCEL"
+	const variable = hostvar.Vercel
 	configured := func() config.VercelProject {
 		if len(vd.cfg.Apps) == 0 || vd.cfg.Apps[0].Vercel == nil {
 			return config.VercelProject{}
@@ -258,73 +290,36 @@ func (vd variableDatabase) applyReleases(ctx context.Context) {
 	}
 }
 
-func (vd variableDatabase) applySharedSettings(ctx context.Context) {
-	scope := vd.addressVariable
-	vd.applyQueries(ctx)
+func (vd variableDatabase) applyBreakGlass(context.Context) {
 	for _, rule := range vd.listBreakGlassRulesOfLeads(vd.configured()) {
-		vd.applySwitch("DBBOT_BREAK_GLASS", scope+" "+string(rule.risk), rule.path, rule.isOn)
-	}
-
-	const statisticsVariable = "DBBOT_STATISTICS"
-	if isOn, _ := vd.readSwitch(statisticsVariable); isOn {
-		vd.runIfChanged(statisticsVariable, scope, vd.asOwner(func(d databaseSetup) error {
-			err := vd.turnOnStatistics(ctx, d)
-			if err == nil {
-				vd.addChange(statisticsVariable, "the extension exists")
-			}
-			return err
-		}))
-	}
-
-	if vd.read(neonKeyVariable) != "" && vd.configured().Provider == "" {
-		vd.runIfChanged(neonKeyVariable, scope, vd.asOwner(func(d databaseSetup) error {
-			if err := vd.addNeonAPIIfKeyIsKnown(ctx); err != nil || vd.configured().Provider != "" {
-				return err
-			}
-			if readNeonIdentity(ctx, d).isNeon {
-				return &ops.Error{Message: "dbbot could not read the project of " + d.Name + " with this key."}
-			}
-			return tryOwnerAddress(ctx, d.ownerURL)
-		}))
+		vd.applySwitch(hostvar.BreakGlass, vd.addressVariable+" "+string(rule.risk), rule.path, rule.isOn)
 	}
 }
 
-func (vd variableDatabase) applyQueries(ctx context.Context) {
-	d, scope := vd.configured(), vd.addressVariable
-	hidden := splitList(vd.read(hideVariable))
-	vd.applySetting(variableSetting{
-		variable: hideVariable, scope: scope, kind: plainList, path: vd.databasePath(d) + ".hide", current: d.Hide, wanted: hidden,
-	})
-
-	groups := vd.applyNamedReaders(ctx)
-	_, areColumnsValid := parseColumns(vd.read(hideVariable))
-	if !areColumnsValid && len(groups) > 0 {
-		groups = nil
-		vd.addProblem(queryVariable+" gives nobody access while "+hideVariable+" is not valid", columnRule, "")
+func (vd variableDatabase) applyStatistics(ctx context.Context) {
+	if isOn, _ := vd.readSwitch(hostvar.Statistics); !isOn {
+		return
 	}
-	rule := vd.rulePath(d, policy.QueryRows)
-	vd.applySetting(variableSetting{
-		variable: queryVariable, scope: scope, kind: accessList, path: rule + ".allow", offPath: rule,
-		current: vd.findRule(d, policy.QueryRows).Allow, wanted: groups,
-	})
-
-	switch {
-	case d.QueryURL != "" && d.MigrateURL != "":
-		vd.runIfChanged(hideVariable, scope+" grants", func() error { return vd.revokeHiddenColumns(ctx) })
-	case d.QueryURL == "" && len(groups) > 0 && len(vd.findRule(d, policy.QueryRows).Allow) > 0:
-		vd.runIfChanged(queryVariable, scope+" role", vd.asOwner(func(d databaseSetup) error {
-			return vd.turnOnQueries(ctx, d, queryChoices{})
-		}))
-	}
-}
-
-// revokeHiddenColumns lets the server enforce what dbbot hides. It grants nothing, because a closed column needs an approval.
-func (vd variableDatabase) revokeHiddenColumns(ctx context.Context) error {
-	service := query.NewService(vd.cfg.QueryDatabases())
-	grants, err := service.PlanGrants(ctx, vd.name)
-	grants.Statements = ops.Filter(grants.Statements, func(sql string) bool { return strings.HasPrefix(sql, "REVOKE SELECT (") })
-	if err != nil || len(grants.Statements) == 0 {
+	vd.runIfChanged(hostvar.Statistics, vd.addressVariable, vd.asOwner(func(d databaseSetup) error {
+		err := vd.turnOnStatistics(ctx, d)
+		if err == nil {
+			vd.addChange(hostvar.Statistics, "the extension exists")
+		}
 		return err
+	}))
+}
+
+func (vd variableDatabase) applyNeonKey(ctx context.Context) {
+	if vd.read(hostvar.NeonKey) == "" || vd.configured().Provider != "" {
+		return
 	}
-	return service.ApplyGrants(ctx, vd.name, grants)
+	vd.runIfChanged(hostvar.NeonKey, vd.addressVariable, vd.asOwner(func(d databaseSetup) error {
+		if err := vd.addNeonAPIIfKeyIsKnown(ctx); err != nil || vd.configured().Provider != "" {
+			return err
+		}
+		if readNeonIdentity(ctx, d).isNeon {
+			return &ops.Error{Message: "dbbot could not read the project of " + d.Name + " with this key."}
+		}
+		return tryOwnerAddress(ctx, d.ownerURL)
+	}))
 }

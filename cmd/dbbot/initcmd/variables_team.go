@@ -8,44 +8,14 @@ import (
 	"sync"
 
 	"github.com/dbbot/dbbot/bot/slack"
-	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/hostvar"
 )
-
-// applyTokens keeps the stored copies up to date, because init prefers them to the environment.
-func (v *variablesRun) applyTokens() {
-	stored := v.readStoredSecrets()
-	for _, name := range []string{"SLACK_BOT_TOKEN", "SLACK_APP_TOKEN", gitTokenVariable, "VERCEL_TOKEN", neonKeyVariable, redisVariable} {
-		token := v.read(name)
-		if token == "" && stored[name] != "" && len(v.record.Values[name+" token"]) > 0 {
-			v.addProblem(name+" is not set, and its stored copy holds", "Set it again, or delete it in the folder "+config.CredentialsDir+".", "")
-			continue
-		}
-
-		v.runIfChanged(name, "token", func() (err error) {
-			switch {
-			case stored[name] != "" && stored[name] != token:
-				err = v.writeConfig(v.configText, map[string]string{name: token})
-			case name == redisVariable && token != "" && v.cfg.Redis.URL == "":
-				err = v.writeSettings("${"+redisVariable+":-}", "redis.url") // dbbot also starts after the variable is removed
-			case !v.hasRecord:
-				return nil
-			}
-			if err == nil {
-				v.addChange(name, "changed")
-			}
-			return err
-		})
-	}
-	if address := v.read(redisVariable); address != "" && address != v.cfg.Redis.URL.Reveal() {
-		v.reportThatFileHolds(redisVariable)
-	}
-}
 
 func (v *variablesRun) applyPeopleAndChannel(ctx context.Context) {
 	if _, err := slack.New(services.SlackConfig(v.cfg.Slack)); err != nil {
-		v.reportFailure(leadsVariable, err)
+		v.reportFailure(hostvar.Leads, err)
 		return
 	}
 
@@ -66,32 +36,47 @@ func (v *variablesRun) applyPeopleAndChannel(ctx context.Context) {
 		return found[0].ID.User, nil
 	}
 
-	leads := v.findIDs(leadsVariable, splitNames(v.read(leadsVariable)), findPerson)
+	leads := v.findIDs(hostvar.Leads, splitNames(v.read(hostvar.Leads)), findPerson)
 	if len(leads) == 0 {
-		v.reportThatFileHolds(leadsVariable)
+		v.reportThatFileHolds(hostvar.Leads)
 	} else {
 		v.applySetting(variableSetting{
-			variable: leadsVariable, kind: accessList, path: leadsPath, current: oldLeads, wanted: leads, mustStay: true,
+			variable: hostvar.Leads,
+			kind:     accessList,
+			path:     leadsPath,
+			current:  oldLeads,
+			wanted:   leads,
+			mustStay: true,
 		})
 	}
 
-	operators := v.findIDs(operatorVariable, splitNames(v.read(operatorVariable)), findPerson)
-	if v.read(operatorVariable) == "" {
+	operators := v.findIDs(hostvar.Operator, splitNames(v.read(hostvar.Operator)), findPerson)
+	if v.read(hostvar.Operator) == "" {
 		operators = leads
 	}
 	if !v.hasRecord && slices.Equal(listFirst(oldLeads), listValue(v.cfg.Operator)) { // the default of the setup
-		v.record.Values[operatorVariable] = listFirst(oldLeads)
+		v.record.Values[hostvar.Operator] = listFirst(oldLeads)
 	}
 	if len(operators) > 0 {
-		v.applySetting(variableSetting{variable: operatorVariable, path: "operator", current: listValue(v.cfg.Operator), wanted: operators[:1]})
+		v.applySetting(variableSetting{
+			variable: hostvar.Operator,
+			path:     "operator",
+			current:  listValue(v.cfg.Operator),
+			wanted:   operators[:1],
+		})
 	}
 
-	channels := v.findIDs(channelVariable, splitNames(v.read(channelVariable)), func(name string) (string, error) {
+	channelNames := splitNames(v.read(hostvar.Channel))
+	channels := v.findIDs(hostvar.Channel, channelNames, func(name string) (string, error) {
 		channel, err := v.chooseChannel(ctx, name)
 		return channel.ID, err
 	})
 	v.applySetting(variableSetting{
-		variable: channelVariable, path: "slack.channel", current: listValue(v.cfg.Slack.Channel), wanted: listFirst(channels), mustStay: true,
+		variable: hostvar.Channel,
+		path:     "slack.channel",
+		current:  listValue(v.cfg.Slack.Channel),
+		wanted:   listFirst(channels),
+		mustStay: true,
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/hosted"
@@ -121,10 +122,11 @@ func (in installer) expectChangedVariablesToApply(t *testing.T, server hosted.Se
 		t.Error("the role for queries can read the hidden column")
 	}
 
-	stagingURL := in.vars[stagingURLVariable]
+	stagingURL := in.vars[hostvar.StagingURL]
 	in.restart(t, "is the address of shop-staging", "DATABASE_URL", stagingURL)
-	expectParts(t, in.restart(t, "", "DATABASE_URL", server.OwnerURL(), stagingURLVariable, ""), "#   - name: shop-staging")
-	_, added, _ := strings.Cut(in.restart(t, "", stagingURLVariable, stagingURL), "\n  - name: shop-staging")
+	text = in.restart(t, "", "DATABASE_URL", server.OwnerURL(), hostvar.StagingURL, "")
+	expectParts(t, text, "#   - name: shop-staging")
+	_, added, _ := strings.Cut(in.restart(t, "", hostvar.StagingURL, stagingURL), "\n  - name: shop-staging")
 	expectParts(t, added, "\n    query_url:", "\n    hide:")
 
 	moved := hosted.StartSupabase(t)

@@ -1,0 +1,102 @@
+package initcmd
+
+import (
+	"context"
+	"slices"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/hostvar"
+)
+
+// applyEncryption encrypts to the first key of the variable, and never turns encryption off. The record has the public
+// key that the last start has found beside the backups.
+func (vd variableDatabase) applyEncryption(context.Context) {
+	isOn, _ := vd.readSwitch(hostvar.Encrypt)
+	settings := vd.configured().Backup
+	if settings == nil {
+		vd.record.Values[hostvar.AgeIdentity] = nil
+		if isOn {
+			vd.reportMissingVariable(hostvar.Encrypt, hostvar.Backups)
+		}
+		return
+	}
+
+	keys := backup.PublicKeys(vd.findIdentityOfService(settings))
+	if len(settings.EncryptTo) == 0 {
+		vd.beginEncryption(keys, isOn)
+		return
+	}
+
+	if vd.isSwitchedOff(hostvar.Encrypt) {
+		vd.addProblem(hostvar.Encrypt+" is false, but backups stay encrypted",
+			"Remove the variable. Only an edit of "+config.DefaultFile+" ends the encryption.", "")
+	}
+	vd.followKey(settings.EncryptTo, keys, isOn)
+}
+
+// findIdentityOfService prefers the variable to a stored key, as the service does.
+func (vd variableDatabase) findIdentityOfService(settings *config.Backup) ops.Secret {
+	if given := vd.read(hostvar.AgeIdentity); given != "" && vd.isSaved(hostvar.AgeIdentity) {
+		return backup.RepairIdentity(ops.Secret(given))
+	}
+	return settings.Identity
+}
+
+// beginEncryption needs the switch, or a key that somebody has added. A key that an older version has ignored is no
+// consent: nobody may have kept a copy of it.
+func (vd variableDatabase) beginEncryption(keys []string, isOn bool) {
+	previous, isRecorded := vd.record.Values[hostvar.AgeIdentity]
+	if len(keys) == 0 || vd.isSwitchedOff(hostvar.Encrypt) {
+		vd.record.Values[hostvar.AgeIdentity] = nil
+		if isOn {
+			vd.reportMissingVariable(hostvar.Encrypt, hostvar.AgeIdentity)
+		}
+		return
+	}
+
+	isKeyAdded := isRecorded && len(previous) == 0
+	if isOn || isKeyAdded {
+		if err := vd.writeRecipients(vd.configured(), keys[:1]); err != nil {
+			vd.reportFailure(hostvar.AgeIdentity, err)
+			return
+		}
+		vd.addChange(hostvar.AgeIdentity, "new backups are encrypted")
+	}
+	vd.record.Values[hostvar.AgeIdentity] = keys[:1]
+}
+
+// followKey replaces the variable's previous key among the recipients. It keeps those that only the file names.
+func (vd variableDatabase) followKey(recipients, keys []string, isOn bool) {
+	previous := vd.record.Values[hostvar.AgeIdentity]
+	if len(keys) == 0 {
+		if len(previous) > 0 { // otherwise, the team keeps its key offline
+			vd.addProblem(hostvar.AgeIdentity+" is not set, so dbbot cannot verify or restore backups",
+				"Set it again. Backups stay encrypted.", "")
+		}
+		return
+	}
+
+	hasChanged := len(previous) > 0 && previous[0] != keys[0]
+	switch {
+	case slices.Contains(recipients, keys[0]):
+	case isOn || hasChanged:
+		wanted := append(subtract(recipients, previous), keys[0])
+		path := vd.databasePath(vd.configured()) + ".backup.encrypt_to"
+		if err := vd.writeEdit(editList(vd.configText, path, recipients, wanted)); err != nil {
+			vd.reportFailure(hostvar.AgeIdentity, err)
+			return
+		}
+		vd.addChange(hostvar.AgeIdentity, "new backups are encrypted to the new key")
+	case haveSameItems(subtract(keys, recipients), keys):
+		vd.addProblem(hostvar.AgeIdentity+" cannot decrypt the backups",
+			"Set it to their key. To encrypt new backups to this one, set "+hostvar.Encrypt+" to true.", "")
+	}
+
+	if hasChanged && !slices.Contains(keys, previous[0]) {
+		vd.addProblem(hostvar.AgeIdentity+" no longer has the key of earlier backups",
+			"To restore them, add the old key after the new one.", "")
+	}
+	vd.record.Values[hostvar.AgeIdentity] = keys[:1]
+}

@@ -1,0 +1,122 @@
+package initcmd
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"filippo.io/age"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
+	"github.com/dbbot/dbbot/ops/hostvar"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
+)
+
+func createKey() (private, public string) {
+	key := pgtest.Must(age.GenerateX25519Identity())
+	return key.String(), key.Recipient().String()
+}
+
+func TestExistingInstallationWithKeyEncryptsOnlyAfterSwitch(t *testing.T) {
+	t.Parallel()
+	private, public := createKey()
+
+	for _, hasRecord := range []bool{false, true} {
+		in := newOldInstallation(t)
+		if hasRecord { // the last release has recorded no key
+			in.restart(t, "")
+			record := strings.Replace(in.readFile(t, recordFile), `"`+hostvar.AgeIdentity+`":null,`, "", 1)
+			writeProjectFiles(t, in.dir, map[string]string{recordFile: record})
+		}
+
+		before := in.readFile(t, "dbbot.yml")
+		for range 3 {
+			if got := in.restart(t, "", hostvar.AgeIdentity, private); got != before {
+				t.Fatalf("want no change, got:\n%s", got)
+			}
+		}
+		expectNoParts(t, in.restart(t, "DBBOT_ENCRYPT is not valid", hostvar.Encrypt, "ture"), public)
+		expectParts(t, in.restart(t, "", hostvar.Encrypt, " TRUE\n"), "encrypt_to: ["+public+"]")
+	}
+}
+
+func TestNoVariableTurnsEncryptionOff(t *testing.T) {
+	t.Parallel()
+	private, public := createKey()
+	in := newOldInstallation(t)
+	in.restart(t, "DBBOT_ENCRYPT has no effect without DBBOT_AGE_IDENTITY", hostvar.Encrypt, "true")
+
+	expectParts(t, in.restart(t, "", hostvar.AgeIdentity, private), public)
+	expectParts(t, in.restart(t, "backups stay encrypted", hostvar.Encrypt, "false"), public)
+	expectParts(t, in.restart(t, "", hostvar.Encrypt, ""), public)
+	for range 2 {
+		expectParts(t, in.restart(t, "cannot verify or restore", hostvar.AgeIdentity, ""), public)
+	}
+}
+
+func TestNewKeyReplacesOnlyTheVariablesPreviousKey(t *testing.T) {
+	t.Parallel()
+	first, firstPublic := createKey()
+	second, secondPublic := createKey()
+	third, thirdPublic := createKey()
+	_, offlinePublic := createKey()
+	in := newOldInstallation(t)
+	in.restart(t, "")
+	in.restart(t, "", hostvar.AgeIdentity, first)
+	in.editConfig(t, firstPublic, firstPublic+", "+offlinePublic)
+
+	text := in.restart(t, "", hostvar.AgeIdentity, second+" "+first)
+	expectParts(t, text, "["+secondPublic+", "+offlinePublic+"]")
+	text = in.restart(t, "no longer has the key of earlier backups", hostvar.AgeIdentity, third)
+	expectParts(t, text, "["+thirdPublic+", "+offlinePublic+"]")
+	expectNoParts(t, in.readFile(t, recordFile)+in.readFile(t, "variables-changed"), "AGE-SECRET")
+}
+
+func TestKeyWorksInEachFormThatHostsDeliver(t *testing.T) {
+	t.Parallel()
+	private, public := createKey()
+	file := "# created: 2027-01-04T10:00:00Z\n# public key: " + public + "\n" + private + "\n"
+
+	for _, value := range []string{
+		file,
+		`"` + file + `"`,
+		strings.ReplaceAll(file, "\n", "\r\n"),
+		strings.ReplaceAll(file, "\n", " "),
+		strings.ReplaceAll(file, "\n", ""),
+		strings.ReplaceAll(file, "\n", `\n`),
+		" '" + private + "'\n",
+		strings.ToLower(private),
+		hostvar.AgeIdentity + "=" + private,
+	} {
+		in := newOldInstallation(t)
+		expectParts(t, in.restart(t, "", hostvar.AgeIdentity, value, hostvar.Encrypt, "yes"), public)
+	}
+}
+
+func TestInvalidKeyIsRefusedWithoutShowingIt(t *testing.T) {
+	t.Parallel()
+	private, public := createKey()
+	in := newOldInstallation(t)
+
+	for _, value := range []string{public, private[:len(private)-1], private[len("AGE-SECRET-KEY-"):]} {
+		env := configtest.NewEnvironment(configtest.WithVariables(in.vars, hostvar.AgeIdentity, value))
+		_, err := config.Load(filepath.Join(in.dir, "dbbot.yml"), env, config.Need{})
+		if err == nil || !strings.Contains(err.Error(), "age identity") || strings.Contains(err.Error(), value[20:40]) {
+			t.Errorf("error = %v, want a refusal without the key", err)
+		}
+	}
+}
+
+func TestHeartbeatAndExportsFollowTheirVariables(t *testing.T) {
+	t.Parallel()
+	in := newOldInstallation(t)
+
+	expectNoParts(t, in.restart(t, "could not be fully applied", hostvar.HeartbeatURL, "5bf66975"), "heartbeat_url")
+	text := in.restart(t, "", hostvar.HeartbeatURL, "'https://127.0.0.1:1/5bf66975'\n", hostvar.Export, "On")
+	expectParts(t, text, "heartbeat_url: ${DBBOT_HEARTBEAT_URL:-}", "export: {allow: [leads]}")
+	in.restart(t, "no longer calls its monitor", hostvar.HeartbeatURL, "")
+
+	expectParts(t, in.restart(t, "", hostvar.Query, "everyone"), "export: {allow: [everyone]}")
+	expectParts(t, in.restart(t, "no effect without DBBOT_QUERY", hostvar.Query, ""), "#     export:")
+}
