@@ -1,10 +1,5 @@
-// dbbot on Railway, built from your copy of this repository at GitHub. Copy this file to .railway/railway.ts, and type:
-//   npm install railway
-//   DBBOT_SOURCE=acme/dbbot railway config apply
-// The plan must delete nothing. If it does, answer no, and update Railway's CLI or use an empty project.
-// Then set the variables that render.yaml lists, in Railway's dashboard. The next start sets dbbot up.
-// Without them, type: railway ssh dbbot init
-// A volume of Railway's trial has at most 0.5 GB. There, set sizeMB below to 500.
+// dbbot on Railway, built from your copy of this repository at GitHub.
+// cmd/dbbot/docs/hosts.md has the steps, and explains the variables.
 import { defineRailway, github, preserve, project, service, volume } from "railway/iac";
 
 // This limits the file to dbbot's own resources. Without it, Railway deletes the project's other services and databases.
@@ -12,11 +7,12 @@ import { defineRailway, github, preserve, project, service, volume } from "railw
 export const partial = "dbbot";
 
 const variables = [
-  "DATABASE_URL", "SLACK_BOT_TOKEN", "SLACK_APP_TOKEN", "DBBOT_LEADS", "DBBOT_CHANNEL", "DBBOT_REPOSITORY", "GIT_TOKEN",
-  "DBBOT_BACKUPS", "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "STAGING_DATABASE_URL", "DBBOT_STAGING_BRANCH",
-  "DBBOT_VERCEL", "VERCEL_TOKEN", "NEON_API_KEY", "DBBOT_QUERY", "DBBOT_HIDE", "DBBOT_NAME", "DBBOT_OPERATOR",
-  "DBBOT_HEALTH", "REDIS_URL", "DBBOT_STATISTICS", "DBBOT_BREAK_GLASS", "DBBOT_COMMENTS", "DBBOT_STATUSES",
-  "DBBOT_ONE_LOGIN",
+  "SLACK_BOT_TOKEN", "SLACK_APP_TOKEN", "DBBOT_LEADS", "DBBOT_CHANNEL", "DATABASE_URL", "DBBOT_OPERATOR",
+  "DBBOT_NAME", "DBBOT_ONE_LOGIN", "DBBOT_REPOSITORY", "GIT_TOKEN", "REHEARSAL_URL", "DBBOT_BACKUPS",
+  "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "DBBOT_AGE_IDENTITY", "DBBOT_ENCRYPT", "STAGING_DATABASE_URL",
+  "DBBOT_STAGING_BRANCH", "DBBOT_VERCEL", "VERCEL_TOKEN", "DBBOT_STATUSES", "DBBOT_COMMENTS", "DBBOT_QUERY",
+  "DBBOT_HIDE", "DBBOT_EXPORT", "DBBOT_BREAK_GLASS", "DBBOT_HEALTH", "DBBOT_HEARTBEAT_URL", "NEON_API_KEY",
+  "DBBOT_STATISTICS", "REDIS_URL", "DBBOT_AUDIT_KEY",
 ];
 
 export default defineRailway(() => {

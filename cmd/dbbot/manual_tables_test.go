@@ -13,6 +13,7 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/app"
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/initcmd"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/commands"
 	"github.com/dbbot/dbbot/commands/command"
@@ -34,6 +35,7 @@ func TestCommandAndMetricTablesMatchTheCode(t *testing.T) {
 	}{
 		"commands": {"docs/commands.md", "\n\n| type |", "<!-- end -->", buildCommandTable},
 		"terminal": {"docs/terminal.md", "\n\n## Shared flags\n", "<!-- end -->", buildTerminalReference},
+		"hosts":    {"docs/hosts.md", "\n\n| variable |", "<!-- end -->", buildVariableTable},
 		"metrics":  {path: "testdata/metrics.golden", table: buildMetricTable},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -81,6 +83,14 @@ func buildCommandTable(t *testing.T) string {
 		lines = append(lines, fmt.Sprintf("| `%s` | %s |", usage, summary))
 	}
 	return strings.Join(lines, "\n") + "\n"
+}
+
+func buildVariableTable(t *testing.T) string {
+	table := "| variable | set it to |\n|---|---|\n"
+	for _, variable := range initcmd.ListVariables(t.Context()) {
+		table += fmt.Sprintf("| `%s` | %s |\n", variable.Name, variable.Value)
+	}
+	return table
 }
 
 var metricPattern = regexp.MustCompile(`fqName: "(dbbot_\w+)", help: "(.*?)", (?:unit: "", )?constLabels: .*, variableLabels: {(.*)}}`)
