@@ -79,6 +79,12 @@ func (c cardContent) removeShownLines(section answer.Section) *answer.Section {
 }
 
 func (c cardContent) showsLine(line answer.Text) bool {
+	if len(line) > 0 { // the card has advice as a sentence, and the details have it as a comment in SQL
+		if advice, isComment := strings.CutPrefix(line[len(line)-1].Text, "-- "); isComment {
+			return strings.Contains(c.text, advice)
+		}
+	}
+
 	text := line.String()
 	isInLine := func(message string) bool { return strings.Contains(text, message) }
 	return strings.Contains(c.text, text) || slices.ContainsFunc(c.messages, isInLine)

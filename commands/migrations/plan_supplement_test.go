@@ -56,6 +56,11 @@ func TestPlanButtonShowsOnlyWhatOfferLacks(t *testing.T) {
 			[]string{"The column total of orders is dropped.", "2 live statements will fail", "WHERE id = $1"},
 			[]string{"5 of 5 live statements checked", "ORDER BY id"},
 		},
+		"a rename": {
+			newTriedCardFixture(t, "ALTER TABLE orders DROP total, ADD sum numeric;"),
+			[]string{"If this is a rename", "Rename it only in the code"},
+			[]string{"blocks reads and writes of orders"},
+		},
 		"more losses than the card has room for": {
 			newTriedCardFixture(t, manyDrops.String()),
 			[]string{"t1 is dropped"},
