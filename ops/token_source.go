@@ -15,11 +15,11 @@ type TokenSource struct {
 }
 
 // AdviseReplacement is the advice for every token that a service does not accept, or that expires soon.
-func (s TokenSource) AdviseReplacement() string {
-	advice := "Put a new " + cmp.Or(s.Kind, "token") + " into " + s.Variable + ", and restart dbbot."
-	if s.IsAskedByInit {
-		advice = "Run “dbbot init” on dbbot's server, which asks for a new token. If you set " + s.Variable +
+func (t TokenSource) AdviseReplacement() string {
+	advice := "Put a new " + cmp.Or(t.Kind, "token") + " into " + t.Variable + ", and restart dbbot."
+	if t.IsAskedByInit {
+		advice = "Run “dbbot init” on dbbot's server, which asks for a new token. If you set " + t.Variable +
 			" yourself, change it and restart dbbot."
 	}
-	return strings.TrimSpace(advice + " " + s.Origin)
+	return strings.TrimSpace(advice + " " + t.Origin)
 }

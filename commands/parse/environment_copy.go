@@ -49,11 +49,11 @@ func (c CommandSet) refuseEnvironmentCopy(words []Word) error {
 	}
 }
 
-func (s copySide) formatName(placeholder string) string {
-	if s.name == "" {
+func (c copySide) formatName(placeholder string) string {
+	if c.name == "" {
 		return placeholder
 	}
-	return command.QuoteArg(s.name)
+	return command.QuoteArg(c.name)
 }
 
 // readEnvironmentCopy reads "copy prod to staging", "refresh staging from prod" and "refresh staging".

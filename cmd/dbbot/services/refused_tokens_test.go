@@ -58,10 +58,12 @@ type serviceRefusal struct {
 
 const (
 	supabaseAdvice = "Put a new token into SUPABASE_ACCESS_TOKEN, and restart dbbot. " +
-		"Supabase's tokens last seven days by default, and at most a year."
-	gitHubAdvice = "If you set GIT_TOKEN yourself, change it and restart dbbot. Select the repository in this form. " +
-		"An organization may have to approve the token. https://github.com/settings/personal-access-tokens/new?" +
-		"name=dbbot&target_name=acme&expires_in=365&contents=read&statuses=write&pull_requests=write"
+		"Create it at https://supabase.com/dashboard/account/tokens and choose its expiry. " +
+		"It lasts seven days by default, and at most a year."
+	gitHubAdvice = "If you set GIT_TOKEN yourself, change it and restart dbbot. " +
+		"Create it at https://github.com/settings/personal-access-tokens/new?" +
+		"name=dbbot&target_name=acme&expires_in=365&contents=read&statuses=write&pull_requests=write " +
+		"and select the repository. An organization may have to approve it."
 )
 
 var serviceRefusals = []serviceRefusal{

@@ -24,7 +24,7 @@ func (c Config) TokenSource() ops.TokenSource {
 		IsAskedByInit: !hostvar.IsInUse(),
 	}
 	if link := c.FormatNewTokenLink(); link != "" {
-		source.Origin = "Select the repository in this form. An organization may have to approve the token. " + link
+		source.Origin = "Create it at " + link + " and select the repository. An organization may have to approve it."
 	}
 	return source
 }

@@ -54,8 +54,8 @@ var defaultWaitTimes = restorepoint.WaitTimes{
 // (github.com/supabase/supabase, apps/studio/components/interfaces/Account/AccessTokens). A token lasts at most a year,
 // and its permissions cannot be changed (https://supabase.com/changelog/scoped-personal-access-tokens-ga).
 const (
-	tokenOrigin = "Supabase's tokens last seven days by default, and at most a year. " +
-		"Create one at https://supabase.com/dashboard/account/tokens"
+	tokenOrigin = "Create it at https://supabase.com/dashboard/account/tokens and choose its expiry. " +
+		"It lasts seven days by default, and at most a year."
 	permissionAdvice = "Create one that can read “Project Settings”, “Backups”, “Logs” and “Disk Config”. " +
 		"For restores, “Backups” needs Read-write."
 )
