@@ -149,6 +149,8 @@ func (s storedViews) formatTitle() string {
 		return "Waiting: " + s.shortPlan().Title
 	case r.FailedCheck() != "":
 		return "Not run: " + s.shortPlan().Title
+	case r.State == approval.Approved && needsNoApproval(r):
+		return "Queued: " + s.shortPlan().Title
 	}
 	return statePrefixes[r.State] + s.shortPlan().Title
 }

@@ -175,6 +175,11 @@ func describeMissingApprovals(r approval.Request) answer.Text {
 	return answer.Textf("Needs %s from %s by %v.", missing, groups, answer.MomentSpan(r.ExpiresAt))
 }
 
+// needsNoApproval is false for a request of a series, which people have approved.
+func needsNoApproval(r approval.Request) bool {
+	return r.SeriesID() == 0 && (r.RequiredApprovals.RequesterSuffices || r.RequiredApprovals.Count == 0)
+}
+
 // describeDecision says why an approved request may run.
 func describeDecision(r approval.Request) answer.Text {
 	switch {
@@ -182,7 +187,7 @@ func describeDecision(r approval.Request) answer.Text {
 		return answer.Textf("%v approved alone (break glass)%s", answer.MentionSpan(r.DecidedBy), answer.ReasonSuffix(r.StateReason))
 	case r.SeriesID() != 0:
 		return answer.PlainText("Approved with the series " + r.SeriesID().String() + ".")
-	case r.RequiredApprovals.RequesterSuffices || r.RequiredApprovals.Count == 0:
+	case needsNoApproval(r):
 		return answer.PlainText("No approval needed.")
 	}
 	return answer.PlainText("Fully approved.")
