@@ -37,7 +37,7 @@ var (
 // placeholders has what a reader may type in their place.
 var placeholders = strings.NewReplacer(
 	"<id>", "20261220T030000Z-a1b2c3", "<pid>", "4242", "<request>", "15", "<version>", "3",
-	"<name>", "20261220120000_notes", "<new name>", "20261220120000_notes", "<copy>", "orders_copy",
+	"<name>", "20261220120000_notes", "<new name>", "20261220120000_notes", "<copy>", "shop_copy",
 )
 
 // sentenceExamples show that people can use their own words.
@@ -52,16 +52,17 @@ func TestWrongCommandExamplesAreFound(t *testing.T) {
 	t.Parallel()
 
 	expectEachRefused(t, newCommandChecker().checkPage, map[string]string{
-		"unknown command":        "Type ´/db migrate apply-all orders´.",
-		"corrected typing error": "Type ´/db stauts orders´.",
-		"ignored words":          "Type ´/db locks of the big table orders´.",
+		"unknown command":        "Type ´/db migrate apply-all shop´.",
+		"another database":       "Type ´/db migrate status orders´.",
+		"corrected typing error": "Type ´/db stauts shop´.",
+		"ignored words":          "Type ´/db locks of the big table shop´.",
 		"missing argument":       "~~~\n/db terminate\n~~~",
 		"row of a table":         "| after ´/db restore´ | means |\n|---|---|\n| ´31 February´ | that day |\n",
 		"unknown flag":           "Run ´dbbot check --alive´.",
 		"unknown sub-command":    "~~~\n.package/build && dbbot install\n~~~",
 		"value in a workflow":    "~~~yml\n      - run: dbbot lint --format githab\n~~~",
 		"question in a terminal": "~~~\n~/go/bin/dbbot ask migrate paln\n~~~",
-		"words of a restore":     "~~~\ndbbot restore latest onto orders --store s3://backups/shop\n~~~",
+		"words of a restore":     "~~~\ndbbot restore latest onto shop --store s3://backups/shop\n~~~",
 		"continued line of help": "~~~\nUsage: dbbot verify\n    dbbot verify latest \\\n        --key key.txt\n~~~",
 	})
 }
@@ -90,11 +91,11 @@ type commandChecker struct {
 	names          []string // of all commands, with /db or dbbot
 }
 
-const defaultExampleDatabase = "orders"
+const defaultExampleDatabase = "shop"
 
 func newCommandChecker() commandChecker {
 	checker := commandChecker{setsByDatabase: map[string]parse.CommandSet{}}
-	for _, database := range []string{defaultExampleDatabase, "shop", "shop-staging"} {
+	for _, database := range []string{defaultExampleDatabase, "shop-staging"} {
 		target := ops.Target{Database: database, Environment: "production"}
 		services := commands.Services{Targets: []ops.Target{target}, Apps: []command.App{{Name: "web", Target: target}}}
 		checker.setsByDatabase[database] = commands.All(commands.NewTools(services))

@@ -78,7 +78,7 @@ func TestNewToolsFillsEveryConfiguredTool(t *testing.T) {
 func TestDatabasesReadinessAndChatStateStartWithConfiguredValues(t *testing.T) {
 	t.Parallel()
 	a, cfg := newTestApp(t, config.Example, true)
-	if got := cfg.PostgresDatabases()[0]; got.MigrateURL.Reveal() != configtest.ExampleVariables["ORDERS_MIGRATE_URL"] ||
+	if got := cfg.PostgresDatabases()[0]; got.MigrateURL.Reveal() != configtest.ExampleVariables["SHOP_MIGRATE_URL"] ||
 		got.History.(history.Source).Tool != "golang-migrate" || got.Thresholds.ConnectionsCritical != 90 {
 		t.Errorf("database = %+v, want the example's migrate_url, tool and thresholds", got)
 	}

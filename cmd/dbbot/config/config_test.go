@@ -44,14 +44,15 @@ func TestExampleConfigLoadsWithReferencesResolved(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	orders := c.Databases[0]
-	if orders.Name != "orders" || orders.URL.Reveal() != configtest.ExampleVariables["DATABASE_URL"] || c.Redis.URL.Reveal() != configtest.ExampleVariables["REDIS_URL"] {
-		t.Errorf("database = %+v, want its references replaced", orders)
+	shop := c.Databases[0]
+	if shop.Name != "shop" || shop.URL.Reveal() != configtest.ExampleVariables["DATABASE_URL"] ||
+		c.Redis.URL.Reveal() != configtest.ExampleVariables["REDIS_URL"] {
+		t.Errorf("database = %+v, want its references replaced", shop)
 	}
-	if orders.BackupURL != "" {
+	if shop.BackupURL != "" {
 		t.Error("backup_url is set, want it empty for an empty variable")
 	}
-	if got := c.ResolvePath(orders.Migrations.Dir); got != filepath.Join(filepath.Dir(c.Path), "migrations") {
+	if got := c.ResolvePath(shop.Migrations.Dir); got != filepath.Join(filepath.Dir(c.Path), "migrations") {
 		t.Errorf("migrations folder = %s, want it beside the file", got)
 	}
 }

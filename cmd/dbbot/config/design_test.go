@@ -49,7 +49,9 @@ http:  {listen: 127.0.0.1:9180}          # /healthz /readyz /metrics
 `
 
 func TestConfigFromDesignDocumentLoadsWithItsValues(t *testing.T) {
-	vars := configtest.WithVariables(configtest.ExampleVariables, "ORDERS_BACKUP_URL", configtest.ExampleVariables["ORDERS_MIGRATE_URL"], "DBBOT_STATE_URL", configtest.ExampleVariables["ORDERS_MIGRATE_URL"])
+	owner := configtest.ExampleVariables["SHOP_MIGRATE_URL"]
+	vars := configtest.WithVariables(configtest.ExampleVariables,
+		"ORDERS_MIGRATE_URL", owner, "ORDERS_BACKUP_URL", owner, "DBBOT_STATE_URL", owner)
 	c, err := Load(configtest.WriteFile(t, designDocumentFile), configtest.NewEnvironment(vars), Need{Slack: true})
 	if err != nil {
 		t.Fatal(err)

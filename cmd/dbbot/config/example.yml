@@ -44,13 +44,13 @@ policy:
     #   break_glass: true    one approver can approve alone, also for their agent. All approvers get the reason
 
 databases:
-  - name: orders                           # what people type
+  - name: shop                             # what people type
     environment: production                # selects the policy
     url: ${DATABASE_URL}                   # for questions. It needs pg_monitor, and pg_signal_backend to end sessions
-    migrate_url: ${ORDERS_MIGRATE_URL}     # optional: the owner's role, direct or through a session pooler
-    backup_url: ${ORDERS_BACKUP_URL}       # optional: a role with pg_read_all_data
-    restore_url: ${ORDERS_RESTORE_URL}     # optional: a role that can create databases. Default: migrate_url
-    # query_url: ${ORDERS_QUERY_URL}       # optional: a role of its own for /db query
+    migrate_url: ${SHOP_MIGRATE_URL}       # optional: the owner's role, direct or through a session pooler
+    backup_url: ${SHOP_BACKUP_URL}         # optional: a role with pg_read_all_data
+    restore_url: ${SHOP_RESTORE_URL}       # optional: a role that can create databases. Default: migrate_url
+    # query_url: ${SHOP_QUERY_URL}         # optional: a role of its own for /db query
     # hide: [users.email]                  # columns that /db query does not show. Passwords and tokens are hidden by their names
     # show: [files.path_tokens]            # columns that /db query shows although their names look secret
     channel: C0ORDERS                      # for messages about this database, and questions that name none
@@ -69,14 +69,14 @@ databases:
       #   statuses: true                   # commits at GitHub are pending until their migrations have run. Needs Commit statuses: write
       # table: public.schema_migrations    # the tool's history table. Default: the tool's own default
       rehearse: true                       # first run them in a scratch database. Default: false. rows: also on a copy of real rows
-      # rehearsal_url: ${ORDERS_BRANCH}    # another server, or a branch, for the scratch database
+      # rehearsal_url: ${SHOP_BRANCH}      # another server, or a branch, for the scratch database
     backup:
-      store: file:///var/backups/orders    # or s3://bucket/path?region=…&endpoint=…, gs://…, azblob://…
+      store: file:///var/backups/shop      # or s3://bucket/path?region=…&endpoint=…, gs://…, azblob://…
       schedule: "0 3 * * *"                # minute, hour, day, month, weekday
       zone: Europe/Berlin                  # time zone of schedule and keep. Default: UTC
       keep: {last: 3, daily: 7, weekly: 4, monthly: 6, yearly: 2}    # without last: also all backups of the last 3 days
-      encrypt_to: ["${ORDERS_AGE_KEY}"]    # public keys from age-keygen. Add a second one that you keep offline
-      # identity: ${ORDERS_AGE_IDENTITY}   # private key, to verify and restore. Default: DBBOT_AGE_IDENTITY
+      encrypt_to: ["${SHOP_AGE_KEY}"]      # public keys from age-keygen. Add a second one that you keep offline
+      # identity: ${SHOP_AGE_IDENTITY}     # private key, to verify and restore. Default: DBBOT_AGE_IDENTITY
       verify: each                         # restore into a scratch database: each, daily, weekly, never
       notify: failures                     # or all (default): also post successful backups
       limit: 26h                           # maximum age of the latest verified backup. Default: by the schedule
@@ -93,7 +93,7 @@ databases:
 
 # apps:                                  # applications for /db deploy
 #   - name: web                          # what people type
-#     database: orders                   # its policy, channel and migrations apply. Default: the only database
+#     database: shop                     # its policy, channel and migrations apply. Default: the only database
 #     release: after migrations          # builds go live after their migrations. Default: at once
 #     sentry: web                        # the slug of its project at Sentry, for new errors
 #     env: [DATABASE_URL]                # required variables, for /db env

@@ -33,7 +33,7 @@ func readPolicyOfManual(t *testing.T) (policy iamPolicy) {
 	t.Helper()
 	text, err := os.ReadFile("../../../.package/hosts/rds-policy.json")
 	if err == nil {
-		err = json.Unmarshal(text, &policy)
+		err = json.Unmarshal(bytes.ReplaceAll(text, []byte("shop"), []byte("orders")), &policy) // the emulator's server
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -13,12 +13,17 @@ import (
 
 // ExampleVariables are the variables that example.yml refers to.
 var ExampleVariables = map[string]string{
-	"SLACK_BOT_TOKEN": "xoxb-1-demo", "SLACK_APP_TOKEN": "xapp-1-demo",
-	"DATABASE_URL":       "postgres://reader:swordfish@db.example.com/orders",
-	"ORDERS_MIGRATE_URL": "postgres://owner:swordfish@db.example.com/orders", "ORDERS_BACKUP_URL": "", "ORDERS_RESTORE_URL": "",
-	"ORDERS_AGE_KEY":  "age1w303zn5auldmnxms020m2l2z0gn0zmtgdc2d6nqdty65lg9v4ufqys7jtm",
-	"DBBOT_STATE_URL": "", "DBBOT_AUDIT_KEY": strings.Repeat("5wordfi5h", 8), "REDIS_URL": "redis://:swordfish@cache.example.com:6379/0",
-	"JWT_SECRET": "swordfish9d2c41e07b8f3a65c0e1d7f2",
+	"SLACK_BOT_TOKEN":  "xoxb-1-demo",
+	"SLACK_APP_TOKEN":  "xapp-1-demo",
+	"DATABASE_URL":     "postgres://reader:swordfish@db.example.com/orders",
+	"SHOP_MIGRATE_URL": "postgres://owner:swordfish@db.example.com/orders",
+	"SHOP_BACKUP_URL":  "",
+	"SHOP_RESTORE_URL": "",
+	"SHOP_AGE_KEY":     "age1w303zn5auldmnxms020m2l2z0gn0zmtgdc2d6nqdty65lg9v4ufqys7jtm",
+	"DBBOT_STATE_URL":  "",
+	"DBBOT_AUDIT_KEY":  strings.Repeat("5wordfi5h", 8),
+	"REDIS_URL":        "redis://:swordfish@cache.example.com:6379/0",
+	"JWT_SECRET":       "swordfish9d2c41e07b8f3a65c0e1d7f2",
 }
 
 // SmallFile has one database. Tests can append more settings of that database.
