@@ -12,9 +12,10 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
-// A comparison reads hashes instead of values. MD5 decides which rows are overwritten. Counts need less certainty, so
-// each other column has a hash of four bytes, which misses one in four billion changed values.
+// A comparison reads hashes instead of values. MD5 decides which rows are overwritten.
 
+// shortHashBytes is for each other column. Counts need less certainty, and four bytes miss only one in four billion
+// changed values.
 const shortHashBytes = 4
 
 // rowDigest has the key of a row and hashes of its values.

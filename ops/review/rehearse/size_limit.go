@@ -17,9 +17,11 @@ import (
 // The files, and the existing code that a rehearsal runs, can generate any number of rows.
 
 const (
-	// maxGrowthOnLiveServer and maxGrowthElsewhere limit what a rehearsal adds to a small scratch database.
+	// maxGrowthOnLiveServer limits what a rehearsal adds to a small scratch database beside the live one.
 	maxGrowthOnLiveServer = 50 << 20
-	maxGrowthElsewhere    = 1 << 30
+	// maxGrowthElsewhere is higher, because a rehearsal on a separate or temporary server takes no space on the live
+	// one. It also limits the temporary files there.
+	maxGrowthElsewhere = 1 << 30
 	// maxTempBytesOnSmallTables is enough to sort and join all copied rows.
 	maxTempBytesOnSmallTables = 5 * maxSmallTableBytes
 

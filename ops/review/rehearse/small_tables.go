@@ -16,8 +16,10 @@ import (
 // can turn a value into a name, so the schema changes and the comparison always come from a database without rows.
 
 const (
-	// smallTablesTimeout limits all attempts with their copies. MaxTimeOnSmallTables limits the files in one attempt.
-	smallTablesTimeout   = 90 * time.Second
+	// smallTablesTimeout limits all attempts with their copies.
+	smallTablesTimeout = 90 * time.Second
+	// MaxTimeOnSmallTables limits the files in one attempt. Files that reach it get a warning, because the real run
+	// holds its locks that long, or longer.
 	MaxTimeOnSmallTables = 30 * time.Second
 	// maxCopyAttempts limits the attempts. Each one can find further tables behind triggers, functions and foreign keys.
 	maxCopyAttempts = 5
