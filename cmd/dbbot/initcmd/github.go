@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/services"
@@ -155,6 +156,20 @@ func (s *setupRun) adviseTokenAfterFailure(settings gitrepo.Config) string {
 		return gitHubRefusalCauses + "\n" + adviseGitHubToken(settings.URL)
 	}
 	return gitHubRefusalCauses
+}
+
+// adviseUnreadRepository is for a repository that a flag or variable names, so that nobody can type a token.
+func (s *setupRun) adviseUnreadRepository() string {
+	settings := s.newRepositoryConfig(completeRepositoryAddress(s.Repository))
+	if !strings.HasPrefix(settings.URL, "https://") {
+		return "Check the address. With https://, a private repository needs only " + gitTokenVariable + "."
+	}
+
+	advice := "Check the address. For a private repository, put a token into " + gitTokenVariable + "."
+	if settings.Token != "" {
+		advice = "Check the address. If it is right, put a new token into " + gitTokenVariable + "."
+	}
+	return strings.TrimSpace(advice + " " + settings.TokenSource().Origin)
 }
 
 // printCausesOfRefusal is for a token that the person has just typed. GitHub answers 404 if the token cannot see the

@@ -123,3 +123,27 @@ func TestAdviceForUnreadableRepositoryDoesNotRepeatItself(t *testing.T) {
 		}
 	}
 }
+
+func TestUnreadRepositoryOfFlagAdvisesTokenWithItsLink(t *testing.T) {
+	for _, c := range []struct {
+		repository, token, want string
+		wantsLink               bool
+	}{
+		{"github.com/acme/shop", "expired", "put a new token into GIT_TOKEN", true},
+		{"https://github.com/acme/shop/tree/main", "", "For a private repository, put a token into GIT_TOKEN", true},
+		{"https://git.example/acme/shop.git", "expired", "put a new token into GIT_TOKEN", false},
+		{"git@github.com:acme/shop.git", "unused", "With https://", false},
+	} {
+		p := &terminal.Process{Env: configtest.NewEnvironment(map[string]string{"GIT_TOKEN": c.token})}
+		p.Stderr = io.Discard
+		s, err := Command{Dir: t.TempDir(), Repository: c.repository}.begin(t.Context(), p)
+		testkit.FailOnError(t, err)
+		got := s.adviseUnreadRepository()
+		s.unlockFolder()
+
+		hasLink := strings.Contains(got, "target_name=acme") && strings.Contains(got, "may have to approve")
+		if !strings.Contains(got, c.want) || hasLink != c.wantsLink {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}

@@ -47,8 +47,7 @@ func (s *setupRun) findMigrations(ctx context.Context) (found migrate.Folder, er
 		folders := s.searchTypedRepository(ctx, s.Repository)
 		if len(folders) == 0 && !s.isRepositoryRead {
 			option := hostvar.Choose(hostvar.Repository, "--repository")
-			return found, terminal.NewUsageError(option+" leads to no migrations.",
-				"Check the address. For a private repository, set GIT_TOKEN.")
+			return found, terminal.NewUsageError(option+" leads to no migrations.", s.adviseUnreadRepository())
 		}
 		return s.chooseMigrations(folders, nil), nil
 	}
