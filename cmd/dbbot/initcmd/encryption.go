@@ -89,10 +89,10 @@ func (s *setupRun) addEncryption(context.Context) error {
 // turnOnEncryption uses the known key, else the offline keys of another database, else a new key.
 func (s *setupRun) turnOnEncryption(d config.Database) error {
 	if keys := backup.PublicKeys(d.Backup.Identity); len(keys) > 0 {
-		if s.hasVariablesOfService() || s.isSaved(hostvar.AgeIdentity) || d.Backup.Identity != s.readIdentity() {
+		if !s.shouldStoreKey(d.Backup.Identity) {
 			return s.writeRecipients(d, keys[:1])
 		}
-		return s.storeKeyAndEncrypt(d, d.Backup.Identity, keys[0]) // only this shell has it
+		return s.storeKeyAndEncrypt(d, d.Backup.Identity, keys[0])
 	}
 
 	for _, other := range s.cfg.Databases {
@@ -106,6 +106,13 @@ func (s *setupRun) turnOnEncryption(d config.Database) error {
 		return &ops.Error{Message: "dbbot could not create a key.", Hint: "Run the same command again.", Cause: err}
 	}
 	return s.storeKeyAndEncrypt(d, ops.Secret(key.String()), key.Recipient().String())
+}
+
+// shouldStoreKey is true for a key that only this shell has, if somebody has chosen encryption. A script without
+// --encrypt may keep its key away from this machine on purpose.
+func (s *setupRun) shouldStoreKey(identity ops.Secret) bool {
+	isOnlyInShell := identity == s.readIdentity() && !s.hasVariablesOfService() && !s.isSaved(hostvar.AgeIdentity)
+	return isOnlyInShell && (s.process.IsInteractive || s.Encrypt)
 }
 
 // storeKeyAndEncrypt writes the key first, so that no backup is encrypted to a key that nobody has.

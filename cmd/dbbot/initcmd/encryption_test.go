@@ -2,7 +2,9 @@ package initcmd
 
 import (
 	"bufio"
+	"errors"
 	"io"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -92,5 +94,7 @@ func TestScriptWithKeyEncryptsOnlyNewStore(t *testing.T) {
 	if got := strings.Count(in.readFile(t, "dbbot.yml"), public); got != 1 {
 		t.Errorf("%d databases are encrypted, want only the new one", got)
 	}
-	expectParts(t, in.readFile(t, "credentials/"+hostvar.AgeIdentity), private)
+	if _, err := os.Stat(filepath.Join(in.dir, "credentials", hostvar.AgeIdentity)); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("the stored key: got %v, want that a script without --encrypt stores none", err)
+	}
 }
