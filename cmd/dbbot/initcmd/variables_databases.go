@@ -221,6 +221,9 @@ func (vd variableDatabase) applyMigrations(ctx context.Context) {
 		}),
 	})
 
+	if scope == hostvar.DatabaseURL {
+		vd.reportUnusedRehearsalServer()
+	}
 	if scope == hostvar.StagingURL {
 		vd.applySetting(variableSetting{
 			variable: hostvar.StagingBranch,
@@ -229,6 +232,14 @@ func (vd variableDatabase) applyMigrations(ctx context.Context) {
 			current:  listValue(vd.configuredRepository().Branch),
 			wanted:   listValue(vd.read(hostvar.StagingBranch)),
 		})
+	}
+}
+
+func (vd variableDatabase) reportUnusedRehearsalServer() {
+	settings := vd.configured().Migrations
+	if vd.read(hostvar.RehearsalURL) != "" && (settings == nil || settings.RehearsalURL == "") {
+		vd.addProblem(hostvar.RehearsalURL+" has no effect",
+			"Remove it, or set migrations.rehearsal_url in "+config.DefaultFile+".", "")
 	}
 }
 

@@ -11,9 +11,9 @@ import (
 )
 
 // applyEncryption encrypts to the first key of the variable, and never turns encryption off. The record has the public
-// key that the last start has found beside the backups.
+// keys that the variable had when it was last set.
 func (vd variableDatabase) applyEncryption(context.Context) {
-	isOn, _ := vd.readSwitch(hostvar.Encrypt)
+	isOn, isValid := vd.readSwitch(hostvar.Encrypt)
 	settings := vd.configured().Backup
 	if settings == nil {
 		vd.record.Values[hostvar.AgeIdentity] = nil
@@ -25,7 +25,9 @@ func (vd variableDatabase) applyEncryption(context.Context) {
 
 	keys := backup.PublicKeys(vd.findIdentityOfService(settings))
 	if len(settings.EncryptTo) == 0 {
-		vd.beginEncryption(keys, isOn)
+		if isValid {
+			vd.beginEncryption(keys, isOn)
+		}
 		return
 	}
 
@@ -48,8 +50,8 @@ func (vd variableDatabase) findIdentityOfService(settings *config.Backup) ops.Se
 // consent: nobody may have kept a copy of it.
 func (vd variableDatabase) beginEncryption(keys []string, isOn bool) {
 	previous, isRecorded := vd.record.Values[hostvar.AgeIdentity]
-	if len(keys) == 0 || vd.isSwitchedOff(hostvar.Encrypt) {
-		vd.record.Values[hostvar.AgeIdentity] = nil
+	if len(keys) == 0 {
+		vd.record.Values[hostvar.AgeIdentity] = previous
 		if isOn {
 			vd.reportMissingVariable(hostvar.Encrypt, hostvar.AgeIdentity)
 		}
@@ -57,14 +59,19 @@ func (vd variableDatabase) beginEncryption(keys []string, isOn bool) {
 	}
 
 	isKeyAdded := isRecorded && len(previous) == 0
-	if isOn || isKeyAdded {
+	switch {
+	case vd.isSwitchedOff(hostvar.Encrypt):
+	case isOn || isKeyAdded:
 		if err := vd.writeRecipients(vd.configured(), keys[:1]); err != nil {
 			vd.reportFailure(hostvar.AgeIdentity, err)
 			return
 		}
 		vd.addChange(hostvar.AgeIdentity, "new backups are encrypted")
+	default:
+		vd.addProblem(hostvar.AgeIdentity+" is set, but backups are not encrypted",
+			"Keep a copy of the key, and set "+hostvar.Encrypt+" to true. For no encryption, set it to false.", "")
 	}
-	vd.record.Values[hostvar.AgeIdentity] = keys[:1]
+	vd.record.Values[hostvar.AgeIdentity] = keys
 }
 
 // followKey replaces the variable's previous key among the recipients. It keeps those that only the file names.
@@ -82,7 +89,7 @@ func (vd variableDatabase) followKey(recipients, keys []string, isOn bool) {
 	switch {
 	case slices.Contains(recipients, keys[0]):
 	case isOn || hasChanged:
-		wanted := append(subtract(recipients, previous), keys[0])
+		wanted := append(subtract(recipients, listFirst(previous)), keys[0])
 		path := vd.databasePath(vd.configured()) + ".backup.encrypt_to"
 		if err := vd.writeEdit(editList(vd.configText, path, recipients, wanted)); err != nil {
 			vd.reportFailure(hostvar.AgeIdentity, err)
@@ -94,9 +101,9 @@ func (vd variableDatabase) followKey(recipients, keys []string, isOn bool) {
 			"Set it to their key. To encrypt new backups to this one, set "+hostvar.Encrypt+" to true.", "")
 	}
 
-	if hasChanged && !slices.Contains(keys, previous[0]) {
+	if len(subtract(previous, keys)) > 0 {
 		vd.addProblem(hostvar.AgeIdentity+" no longer has the key of earlier backups",
 			"To restore them, add the old key after the new one.", "")
 	}
-	vd.record.Values[hostvar.AgeIdentity] = keys[:1]
+	vd.record.Values[hostvar.AgeIdentity] = keys
 }

@@ -32,13 +32,44 @@ func TestExistingInstallationWithKeyEncryptsOnlyAfterSwitch(t *testing.T) {
 
 		before := in.readFile(t, "dbbot.yml")
 		for range 3 {
-			if got := in.restart(t, "", hostvar.AgeIdentity, private); got != before {
+			if got := in.restart(t, "backups are not encrypted", hostvar.AgeIdentity, private); got != before {
 				t.Fatalf("want no change, got:\n%s", got)
 			}
 		}
 		expectNoParts(t, in.restart(t, "DBBOT_ENCRYPT is not valid", hostvar.Encrypt, "ture"), public)
+		expectNoParts(t, in.restart(t, "", hostvar.Encrypt, "false"), public)
 		expectParts(t, in.restart(t, "", hostvar.Encrypt, " TRUE\n"), "encrypt_to: ["+public+"]")
 	}
+}
+
+func TestIgnoredKeyDoesNotBecomeConsentByAccident(t *testing.T) {
+	t.Parallel()
+	private, public := createKey()
+	in := newOldInstallation(t)
+	in.restart(t, "backups are not encrypted", hostvar.AgeIdentity, private)
+
+	in.restart(t, "", hostvar.AgeIdentity, "")
+	in.restart(t, "backups are not encrypted", hostvar.AgeIdentity, private)
+	in.restart(t, "", hostvar.Encrypt, "false")
+	in.restart(t, "DBBOT_ENCRYPT is not valid", hostvar.Encrypt, "flase")
+	expectNoParts(t, in.restart(t, "backups are not encrypted", hostvar.Encrypt, ""), public)
+}
+
+func TestRemovingAnOlderKeyGetsWarning(t *testing.T) {
+	t.Parallel()
+	older, _ := createKey()
+	newer, _ := createKey()
+	in := newOldInstallation(t)
+	in.restart(t, "", hostvar.AgeIdentity, older, hostvar.Encrypt, "true")
+
+	in.restart(t, "", hostvar.AgeIdentity, newer+" "+older)
+	in.restart(t, "no longer has the key of earlier backups", hostvar.AgeIdentity, newer)
+}
+
+func TestLateRehearsalServerGetsWarning(t *testing.T) {
+	t.Parallel()
+	in := newOldInstallation(t)
+	in.restart(t, "REHEARSAL_URL has no effect", hostvar.RehearsalURL, "postgres://127.0.0.1:1/rehearsals")
 }
 
 func TestNoVariableTurnsEncryptionOff(t *testing.T) {
