@@ -65,6 +65,10 @@ func (a auditExportCommand) recordAndWriteExport(
 	if err := statedb.CheckAuditKey(ctx, store.Pool(), key); err != nil {
 		return signature, err
 	}
+	if err := refuseEmptyDay(ctx, store, period); err != nil {
+		return signature, err
+	}
+
 	user := terminal.User()
 	err = store.RecordAuditEntry(ctx, audit.Entry{
 		Team:   user.ID.Team,
@@ -80,11 +84,27 @@ func (a auditExportCommand) recordAndWriteExport(
 	entries := store.ReadAuditChain(ctx, firstSeq)
 	if !period.Start.IsZero() {
 		firstSeq = 0
-		entries = selectPeriod(entries, period)
+		entries = selectPeriod(entries, period, key)
 	}
 	out := bufio.NewWriter(p.Stdout)
 	signature, err = audit.Export(out, entries, firstSeq, key)
 	return signature, errors.Join(err, out.Flush())
+}
+
+// refuseEmptyDay keeps an export that cannot be signed out of the audit log. Today has at least the export's own entry.
+func refuseEmptyDay(ctx context.Context, store *statedb.Store, period parse.Period) error {
+	if !period.IsDay() || period.End.After(time.Now()) {
+		return nil
+	}
+
+	entries, err := store.ListAuditEntries(ctx, audit.Filter{Since: period.Start, Until: period.End, Limit: 1})
+	if err != nil || len(entries) > 0 {
+		return err
+	}
+	return &ops.Error{
+		Message: "The audit log has no entry of " + period.FormatDay() + ", so nothing was exported.",
+		Hint:    "Name another day, or use --since.",
+	}
 }
 
 // parsePeriod reads days in UTC. Without arguments, the period is all time.
@@ -121,13 +141,16 @@ func describePeriod(period parse.Period) string {
 	return "since " + period.Start.UTC().Format("2006-01-02 15:04:05 UTC")
 }
 
-// selectPeriod returns one unbroken part of the chain, because an export with a gap would not verify.
-func selectPeriod(entries iter.Seq2[audit.Entry, error], period parse.Period) iter.Seq2[audit.Entry, error] {
-	isEarlier := func(e audit.Entry) bool { return e.At.Before(period.Start) }
+// selectPeriod returns one unbroken part of the chain, because an export with a gap would not verify. It trusts the
+// time of an entry only with a valid seal. Otherwise a changed time could hide entries from a signed export.
+func selectPeriod(
+	entries iter.Seq2[audit.Entry, error], period parse.Period, key audit.Key,
+) iter.Seq2[audit.Entry, error] {
+	isEarlier := func(e audit.Entry) bool { return e.At.Before(period.Start) && key.HasSealed(e) }
 
 	return func(yield func(audit.Entry, error) bool) {
 		for entry, err := range skipEntriesWhile(entries, isEarlier) {
-			isLater := err == nil && period.IsDay() && !entry.At.Before(period.End)
+			isLater := err == nil && period.IsDay() && !entry.At.Before(period.End) && key.HasSealed(entry)
 			if isLater || !yield(entry, err) {
 				return
 			}

@@ -1,6 +1,8 @@
 package statecmd
 
 import (
+	"errors"
+	"io"
 	"strings"
 	"testing"
 	"time"
@@ -90,11 +92,33 @@ func TestExportOfOneDayEndsBeforeTheNextAndVerifies(t *testing.T) {
 	}
 
 	var export strings.Builder
-	_, err := audit.Export(&export, selectPeriod(entries, parse.Period{Start: day, End: next}), 0, a.key)
+	entriesOfDay := selectPeriod(entries, parse.Period{Start: day, End: next}, a.key)
+	_, err := audit.Export(&export, entriesOfDay, 0, a.key)
 	testkit.FailOnError(t, err)
 	a.writeFile(t, "day.jsonl", export.String())
 	a.writeFile(t, "later", a.key.SignCheckpoint(last, next).String()+"\n")
 
 	a.expectRun(t, 0, "OK: entries 2 to 3", "audit", "verify", "--file", "day.jsonl", "--checkpoint", "later")
-	a.expectRun(t, 2, "period: only Sunday 1 January 2006 (UTC)", "audit", "export", "2006-01-01")
+
+	for index, changedTime := range map[int]time.Time{1: day.Add(-time.Hour), 2: next} {
+		original := chain[index]
+		chain[index].At = changedTime
+		_, err := audit.Export(io.Discard, entriesOfDay, 0, a.key)
+		if _, isFault := errors.AsType[*audit.ChainFault](err); !isFault {
+			t.Errorf("entry %d was moved out of the day: error = %v, want a fault of the chain", original.Seq, err)
+		}
+		chain[index] = original
+	}
+}
+
+func TestExportOfEmptyDayIsRefusedAndNotRecorded(t *testing.T) {
+	t.Parallel()
+	a := newInstallation(t)
+	a.recordEvents(t, "one")
+	last := a.readLastEntry(t)
+
+	a.expectRun(t, 2, "has no entry of Sunday 1 January 2006 (UTC)", "audit", "export", "2006-01-01")
+	if got := a.readLastEntry(t); got.Seq != last.Seq {
+		t.Errorf("the audit log got the entry %+v", got)
+	}
 }
