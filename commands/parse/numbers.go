@@ -124,8 +124,8 @@ func (c CommandSet) joinPeriodWords(words []Word) (joined []Word) {
 // joinTwoPeriodWords returns the period that two words name together, or "" if they name none.
 func joinTwoPeriodWords(first, second string) string {
 	first = strings.ToLower(first)
-	if first == "since" && isDay(second) {
-		return sincePrefix + second
+	if period := joinOpenPeriod(first, strings.ToLower(second)); period != "" {
+		return period
 	}
 	isFiller := slices.Contains(command.WordsBeforeTime, first) || first == "the" // "since the 3rd of May"
 	if isFiller && IsPeriod(second) {

@@ -1,6 +1,7 @@
 package parse
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -70,6 +71,28 @@ func IsPeriod(word string) bool {
 	_, ok := ReadPeriod(word, time.Now())
 	return ok
 }
+
+// joinOpenPeriod returns the period until now that two words in lower case begin or continue, or "". A range of days
+// also lasts until now, so that an answer never lacks a day that was asked for.
+func joinOpenPeriod(first, second string) string {
+	namesOneDay := first == "from" && slices.Contains([]string{"today", "yesterday"}, second)
+	switch {
+	case namesOneDay:
+		return second
+	case slices.Contains([]string{"after", "between", "from", "since"}, first) && isDay(second):
+		return sincePrefix + second
+	case isDay(first) && slices.Contains(rangeWords, second):
+		return sincePrefix + first
+	case strings.HasPrefix(first, sincePrefix) && IsPeriod(first):
+		if slices.Contains(rangeWords, second) || second == "now" || isDay(second) {
+			return first
+		}
+	}
+	return ""
+}
+
+// rangeWords follow the first day of a range.
+var rangeWords = strings.Fields("and onward onwards through till to until")
 
 func isDay(word string) bool {
 	period, _ := ReadPeriod(word, time.Now())
