@@ -42,6 +42,7 @@ func TestOrderOfWordsDecidesTheQuestion(t *testing.T) {
 
 		// Similar words keep their own answers.
 		"restore":              {"who deleted the orders", "someone dropped the column"},
+		"slow":                 {"what slow queries should I review"},
 		"connections":          {"who dropped the connection"},
 		"locks":                {"what is waiting", "who is waiting for a lock"},
 		"locks shop":           {"show me what is waiting on shop"},
@@ -58,6 +59,16 @@ func TestOrderOfWordsDecidesTheQuestion(t *testing.T) {
 	}
 }
 
+func TestWaitingRequestsOfSeveralProductionDatabasesAreListedTogether(t *testing.T) {
+	t.Parallel()
+	targets := []ops.Target{{Database: "shop", Environment: "production"}, {Database: "crm", Environment: "production"}}
+
+	call, err := AllCommands(Tools{Targets: targets}).ParseLine("what is waiting for me on prod")
+	if got := command.FormatCall(call.Call); err != nil || got != "requests" {
+		t.Errorf("got %q, %v, want requests", got, err)
+	}
+}
+
 func TestCopyBetweenEnvironmentsNamesTheCommandForATerminal(t *testing.T) {
 	t.Parallel()
 	c := newShopAndStagingCommands()
@@ -66,7 +77,7 @@ func TestCopyBetweenEnvironmentsNamesTheCommandForATerminal(t *testing.T) {
 		"dbbot restore latest over shop-staging --database shop --look": {
 			"copy prod to staging", "Copy production into staging", "clone shop to shop-staging",
 			"refresh staging from prod", "sync staging with production", "get prod data into staging",
-			"can you copy the production database to staging?", "refresh staging",
+			"can you copy the production database to staging?", "refresh staging", "reset staging to prod",
 		},
 		"dbbot restore latest over TARGET --database shop --look": {"copy prod to dev"},
 		"does not copy another database into production":          {"copy staging to prod", "sync shop from staging"},

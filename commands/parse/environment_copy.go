@@ -76,7 +76,8 @@ func (c CommandSet) readEnvironmentCopy(words []Word) (source, target copySide, 
 	first, hasFirst := c.readCopySide(rest[0])
 	second, hasSecond := c.readCopySide(rest[2])
 	hasTwoSides := hasFirst && hasSecond && first != second
-	if isAnyOf(rest[1], []string{"from", "with"}) {
+	resetsFirst := isAnyOf(words[verbIndex], []string{"reset"}) && isAnyOf(rest[1], []string{"to"})
+	if resetsFirst || isAnyOf(rest[1], []string{"from", "with"}) {
 		return second, first, hasTwoSides
 	}
 	return first, second, hasTwoSides && isAnyOf(rest[1], []string{"into", "onto", "over", "to"})

@@ -21,6 +21,8 @@ const (
 	politeStart = `^(?:(?:please|can|could|you|we|i|want|need|to|how|do|lets|show|tell|me) )*`
 	openWork    = `(?:(?:what|whats|which|is|are|there|any|anything|something|requests?|still|do|i|have|need) )*`
 
+	approverWords = `(?: (?:do|else|for|have|i|is|left|me|need|requests?|still|there|us|we))*`
+
 	schemaObject = `(?:columns?|constraints?|functions?|index|indexes|schema|tables?|triggers?|views?)`
 )
 
@@ -32,7 +34,7 @@ var wholeSentences = []wholeSentence{
 	},
 	{
 		pattern: lazyregexp.New(politeStart + openWork + `(?:(?:waiting|waits|pending) (?:for|on) (?:me|us)|` +
-			`(?:anything|something|what)(?: \S+){0,3} (?:to|should i) (?:approve|review))(?: today| now)?$`),
+			`(?:anything|something|what)` + approverWords + ` (?:to|should i) (?:approve|review))(?: today| now)?$`),
 		path: command.RequestsInfo.Path,
 	},
 	{
@@ -53,7 +55,9 @@ func (c CommandSet) interpretWholeSentence(words []Word) (_ command.BoundCall, i
 
 	question := c.commands[c.indexOf(sentence.path)].CommandInfo
 	args := c.recognizableArgs(question, words)
-	if environment, isNamed := ops.Find(words, c.namesEnvironment); isNamed {
+	environment, isNamed := ops.Find(words, c.namesEnvironment)
+	isAmbiguous := len(c.databasesInEnvironment(environment)) > 1
+	if isNamed && !(isAmbiguous && sentence.path == command.RequestsInfo.Path) { // that list can have all databases
 		args = append(args, environment)
 	}
 	if sentence.flag != "" {
