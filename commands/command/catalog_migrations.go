@@ -138,10 +138,8 @@ var MigratePlanInfo = declare(CommandInfo{
 	Args:    []Arg{pendingCountArg, UpToVersionArg, UnmergedChangeArg, RequiredDatabaseArg, OmitArg},
 })
 
-// OmitArg is set to OmitCard by the button below a card, so that the plan does not repeat that card.
+// OmitArg lets the button below a card identify that card, so that the plan does not repeat it.
 var OmitArg = Arg{Name: "omit", Kind: NamedArg, Hint: "what the asker has read already. Buttons fill this in"}
-
-const OmitCard = "card"
 
 var MigrateResolveInfo = declare(CommandInfo{
 	Path: "migrate resolve", Chapter: "Migrations", Risk: ops.RiskDestroy, Effect: EditsMigrationHistory,

@@ -20,7 +20,7 @@ import (
 
 type planQuestion struct {
 	wanted    wantedSteps
-	omitsCard bool // the asker has pressed the button below a card with this plan
+	shownPlan string // identifies the card below which the asker has pressed the button; may be empty
 }
 
 // PlanCommand shows what migrate up would do, without creating a request.
@@ -31,8 +31,7 @@ func PlanCommand(t Tools) command.Command {
 		Parse: func(v command.Values) (planQuestion, []ops.Target, error) {
 			wanted, target, err := parseUp(v)
 			wanted.revision = v.Word(command.UnmergedChangeArg.Name)
-			omitsCard := v.Word(command.OmitArg.Name) == command.OmitCard
-			return planQuestion{wanted: wanted, omitsCard: omitsCard}, []ops.Target{target}, err
+			return planQuestion{wanted: wanted, shownPlan: v.Word(command.OmitArg.Name)}, []ops.Target{target}, err
 		},
 		Answer: func(
 			ctx context.Context, asker command.Asker, question planQuestion, targets []ops.Target,
@@ -63,8 +62,8 @@ func PlanCommand(t Tools) command.Command {
 				view.Buttons = append([]answer.Button{migrateUp}, view.Buttons...)
 				view.Short.Buttons = []answer.Button{migrateUp}
 			}
-			if question.omitsCard {
-				view.Short = a.buildSupplementView()
+			if question.shownPlan != "" {
+				view.Short = cmp.Or(a.buildSupplementView(question.shownPlan), view.Short)
 			}
 			return view, nil
 		},

@@ -7,13 +7,20 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/review/lint"
 )
 
 // buildSupplementView is the short answer for somebody who has just read the card: the details that the card lacks.
-func (m migrationPreview) buildSupplementView() *answer.View {
-	card, _ := answer.TruncateForMessage(*m.shortPlanView(reader{Asker: command.UnrestrictedAsker}))
+// It returns nil if the card is outdated.
+func (m migrationPreview) buildSupplementView(shownPlan string) *answer.View {
+	current := *m.shortPlanView(reader{Asker: command.UnrestrictedAsker})
+	if requests.IdentifyShortPlan(current) != shownPlan {
+		return nil
+	}
+
+	card, _ := answer.TruncateForMessage(current)
 	content := readCardContent(card, m.Findings)
 
 	count := ops.FormatCount(len(m.steps), "migration")
@@ -54,7 +61,8 @@ func readCardContent(card answer.View, findings []lint.Finding) cardContent {
 
 	content := cardContent{text: strings.Join(lines, "\n")}
 	for _, f := range findings {
-		if f.Message != "" && strings.Contains(content.text, f.Message) {
+		introducesQuery := f.OffendingRowsSQL != "" // without the finding, nobody knows which rows the query finds
+		if f.Message != "" && !introducesQuery && strings.Contains(content.text, f.Message) {
 			content.messages = append(content.messages, f.Message)
 		}
 	}

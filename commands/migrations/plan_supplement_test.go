@@ -109,3 +109,50 @@ func TestFailingStatementKeepsItsMarkBesideLossOfData(t *testing.T) {
 		}
 	}
 }
+
+func TestPlanButtonKeepsFindingAboveItsQuery(t *testing.T) {
+	s := newTriedCardFixture(t, "ALTER TABLE orders ALTER total SET NOT NULL;")
+	s.Facts.CountedRows = map[string]int64{
+		"SELECT count(*) FROM (SELECT * FROM public.orders WHERE total IS NULL LIMIT 1000) r": 3,
+	}
+	offer := requests.OfferView(planRequest(t, s, "migrate up orders"), nil)
+	supplement := pressPlanButton(t, s, offer).FirstAnswer().FormatText()
+
+	above, _, hasQuery := strings.Cut(supplement, "Query for these rows")
+	if !hasQuery || !strings.Contains(above, "3 rows") {
+		t.Errorf("got\n%s\nwant a finding, and then its query", supplement)
+	}
+}
+
+func TestPlanButtonOfOutdatedOfferShowsWholePlan(t *testing.T) {
+	const drop = "ALTER TABLE orders DROP total;"
+	working := compare.Report{Statements: compare.StatementReport{Total: 5, Checked: 5}}
+	busier := reportFailingStatements()
+	busier.Statements.Failing[1].Calls *= 1000
+
+	for name, tt := range map[string]struct {
+		atOffer, atClick *MigrationFixture
+		text             string
+		isShown          bool
+	}{
+		"the file has changed": {
+			newTriedCardFixture(t, addGiftNote), newTriedCardFixture(t, drop), "total of orders is dropped", true,
+		},
+		"a statement has begun to fail": {
+			newComparedFixture(t, drop, working),
+			newComparedFixture(t, drop, reportFailingStatements()),
+			"2 live statements will fail", true,
+		},
+		"only the number of calls has changed": {
+			newComparedFixture(t, drop, reportFailingStatements()),
+			newComparedFixture(t, drop, busier),
+			"2 live statements will fail", false,
+		},
+	} {
+		offer := requests.OfferView(planRequest(t, tt.atOffer, "migrate up orders"), nil)
+		got := pressPlanButton(t, tt.atClick, offer).FirstAnswer().FormatText()
+		if strings.Contains(got, tt.text) != tt.isShown {
+			t.Errorf("%s: got\n%s\nwant %q: %v", name, got, tt.text, tt.isShown)
+		}
+	}
+}

@@ -62,7 +62,7 @@ func OfferView(draft approval.Request, whoDecides answer.Text) answer.View {
 	}
 
 	showPlan := command.CallButton(command.MigratePlanInfo.DatabaseCall(draft.Target.Database))
-	showPlan.Call.Args[command.OmitArg.Name] = command.OmitCard
+	showPlan.Call.Args[command.OmitArg.Name] = IdentifyShortPlan(views.shortPlan())
 	card.Buttons = append(card.Buttons, showPlan)
 	return card
 }
