@@ -243,6 +243,7 @@ func addLogAlternatives(view *answer.View, header postgres.ReportHeader, writesN
 		location = "PostgreSQL's log is in files on its server, and dbbot has no permission to read them."
 	}
 	if providerErr != nil {
+		isKnown = true
 		location = ops.ErrorMessageWithHint(providerErr, "Check dbbot's log.")
 	}
 

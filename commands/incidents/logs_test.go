@@ -102,3 +102,16 @@ func TestDatabaseLogFallsBackToProviderLog(t *testing.T) {
 		t.Errorf("database is down: got %s\nwant its error and the provider's log", text)
 	}
 }
+
+func TestRefusedProviderLogAdvisesOnlyTheToken(t *testing.T) {
+	t.Parallel()
+	s, _ := newAppFixture(t)
+	s.Tools.Reader = FakeServerLog{Fault: &ops.Error{Message: "not there"}}
+	refusal := &ops.Error{Message: "Supabase does not accept the token.", Hint: "Create a new one."}
+	Configure(s.Databases, "orders", func(d *command.Database) { d.Provider = fakeProviderLog{fault: refusal} })
+
+	text := Ask(t, s.Tools, Ana, "logs orders").FormatText()
+	if !strings.Contains(text, refusal.Hint) || strings.Contains(text, "superuser") {
+		t.Errorf("got %s\nwant only the advice about the token", text)
+	}
+}
