@@ -69,7 +69,8 @@ func TestAdviceNamesVariableOnlyIfVariablesConfigureDbbot(t *testing.T) {
 		{"ask health shop", "under health", hostvar.Health},
 		{"ask backup list reports", "in dbbot.yml", hostvar.Backups},
 		{"ask migrate plan shop", "in dbbot.yml", hostvar.Repository},
-		{"ask deploy list", "under apps", hostvar.Vercel},
+		{"ask deploy list", "dbbot init --vercel", hostvar.Vercel},
+		{"ask export the orders", "", hostvar.Export},
 	} {
 		for _, leads := range []string{"", "lee"} {
 			vars[hostvar.Leads] = leads
@@ -78,7 +79,8 @@ func TestAdviceNamesVariableOnlyIfVariablesConfigureDbbot(t *testing.T) {
 			text := strings.Join(strings.Fields(out+errs), " ")
 
 			namesVariable := strings.Contains(text, test.variable)
-			if namesVariable != (leads != "") || strings.Contains(text, test.atTerminal) == namesVariable {
+			namesBothOrNone := test.atTerminal != "" && strings.Contains(text, test.atTerminal) == namesVariable
+			if namesVariable != (leads != "") || namesBothOrNone {
 				t.Errorf("%s with the leads %q: want only one of %q and %s, got:\n%s",
 					test.command, leads, test.atTerminal, test.variable, text)
 			}

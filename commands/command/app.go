@@ -65,13 +65,18 @@ var (
 	}
 )
 
+// AdviseReleases says how to add an application.
+func AdviseReleases() string {
+	return hostvar.Advise(hostvar.Vercel, "dbbot's operator adds one with dbbot init --vercel.")
+}
+
 // FindApp finds an application by its exact name.
 func FindApp(apps []App, name string) (App, error) {
 	i := slices.IndexFunc(apps, func(a App) bool { return a.Name == name })
 	if i < 0 {
 		return App{}, &ops.Error{
 			Message: "No application is configured here.",
-			Hint:    hostvar.Advise(hostvar.Vercel, "dbbot's operator adds them to the configuration, under apps."),
+			Hint:    AdviseReleases(),
 		}
 	}
 	return apps[i], nil

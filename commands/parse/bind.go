@@ -216,7 +216,7 @@ func (c CommandSet) didYouMeanError(message string, calls ...ops.CommandCall) er
 
 // unknownNameError says that no database or application has this name, and lists similar and available names.
 func (c CommandSet) unknownNameError(about command.CommandInfo, v command.Values, arg command.Arg, typed string) error {
-	kind, _, names := c.listConfiguredNames(arg)
+	kind, names := c.listConfiguredNames(arg)
 	if len(names) == 0 {
 		return c.missingNameError(about, v, arg)
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/hostvar"
 )
 
 const (
@@ -40,22 +39,21 @@ func FormatTypedWords(words []Word) string {
 	return ops.Printable(ops.Redact(strings.Join(ops.Map(words, Word.visibleText), " ")), answer.MaxEchoedRunes)
 }
 
-// listConfiguredNames lists the configured databases or applications, depending on the kind of the argument. section is their key in
-// the configuration file.
-func (c CommandSet) listConfiguredNames(arg command.Arg) (kind, section string, names []string) {
+// listConfiguredNames lists the configured databases or applications, depending on the kind of the argument.
+func (c CommandSet) listConfiguredNames(arg command.Arg) (kind string, names []string) {
 	if arg.Kind == command.AppArg {
-		return "application", "apps", ops.Map(c.apps, func(a command.App) string { return a.Name })
+		return "application", ops.Map(c.apps, func(a command.App) string { return a.Name })
 	}
-	return "database", "databases", c.databaseNames()
+	return "database", c.databaseNames()
 }
 
 // missingNameError asks for the name of a database or an application. Its example repeats the typed arguments.
 func (c CommandSet) missingNameError(about command.CommandInfo, v command.Values, arg command.Arg) error {
-	kind, section, names := c.listConfiguredNames(arg)
+	kind, names := c.listConfiguredNames(arg)
 	if len(names) == 0 {
-		hint := "dbbot's operator adds them to the configuration, under " + section + "."
+		hint := "dbbot's operator adds them to the configuration, under databases."
 		if arg.Kind == command.AppArg {
-			hint = hostvar.Advise(hostvar.Vercel, hint)
+			hint = command.AdviseReleases()
 		}
 		return &ops.Error{Message: availableNamesText(kind, names), Hint: hint}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 )
 
@@ -23,8 +24,9 @@ func (c *CommandSet) buildPhraseTable() {
 	}
 	for _, s := range commandPhrases {
 		index := c.indexOf(s.Path)
+		explanation := s.Explanation + hostvar.Choose(s.HostAdvice, "")
 		for _, text := range s.Phrases {
-			c.addPhrase(phrase{text: text, explanation: s.Explanation, commandIndex: index})
+			c.addPhrase(phrase{text: text, explanation: explanation, commandIndex: index})
 		}
 	}
 }

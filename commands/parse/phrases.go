@@ -1,11 +1,15 @@
 package parse
 
-import "github.com/dbbot/dbbot/commands/command"
+import (
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops/hostvar"
+)
 
 // commandPhrase has phrases that lead to the same command.
 type commandPhrase struct {
 	Path        string // the command that is meant, or that helps
 	Explanation string // shown first if dbbot cannot do what the phrase asks for
+	HostAdvice  string // follows the explanation if variables configure dbbot
 	Phrases     []string
 }
 
@@ -160,7 +164,8 @@ var commandPhrases = []commandPhrase{
 		Path: command.BackupListInfo.Path,
 		Explanation: "For a CSV file, type /db query and a SELECT, and press Send as CSV. " +
 			"The policy must allow exports. For a copy, dbbot can restore a backup into a new database.",
-		Phrases: []string{"clone", "copy", "export", "csv"},
+		HostAdvice: " To allow exports, set " + hostvar.Export + " to " + hostvar.On + " at dbbot's host.",
+		Phrases:    []string{"clone", "copy", "export", "csv"},
 	},
 	{Path: command.MigratePlanInfo.Path, Explanation: "dbbot has no command that empties or fills a database. Use a migration.", Phrases: []string{
 		"reset", "seed", "wipe", "prisma migrate reset", "supabase db reset", "migrate -database drop",
