@@ -19,7 +19,7 @@ const (
 	maxDifferenceLines   = 8
 	minAddedLines        = 2
 	maxDifferenceRunes   = 140 // of a line on a card
-	maxDefinitionsOnCard = 4
+	maxDefinitionsOnCard = 4   // a card only names further ones, and the plan has their lines
 
 	// These limit the details, because the request must stay small enough to be stored.
 	maxWholeDifferenceLines = 3000
