@@ -136,17 +136,21 @@ func TestPlanButtonOfOutdatedOfferShowsWholePlan(t *testing.T) {
 		isShown          bool
 	}{
 		"the file has changed": {
-			newTriedCardFixture(t, addGiftNote), newTriedCardFixture(t, drop), "total of orders is dropped", true,
+			atOffer: newTriedCardFixture(t, addGiftNote),
+			atClick: newTriedCardFixture(t, drop),
+			text:    "total of orders is dropped",
+			isShown: true,
 		},
 		"a statement has begun to fail": {
-			newComparedFixture(t, drop, working),
-			newComparedFixture(t, drop, reportFailingStatements()),
-			"2 live statements will fail", true,
+			atOffer: newComparedFixture(t, drop, working),
+			atClick: newComparedFixture(t, drop, reportFailingStatements()),
+			text:    "2 live statements will fail",
+			isShown: true,
 		},
 		"only the number of calls has changed": {
-			newComparedFixture(t, drop, reportFailingStatements()),
-			newComparedFixture(t, drop, busier),
-			"2 live statements will fail", false,
+			atOffer: newComparedFixture(t, drop, reportFailingStatements()),
+			atClick: newComparedFixture(t, drop, busier),
+			text:    "2 live statements will fail",
 		},
 	} {
 		offer := requests.OfferView(planRequest(t, tt.atOffer, "migrate up orders"), nil)
