@@ -24,12 +24,15 @@ func TestOrderOfWordsDecidesTheQuestion(t *testing.T) {
 	c := newShopAndStagingCommands()
 
 	for want, lines := range map[string][]string{
-		"timeline shop": {
+		"timeline shop dropped": {
 			"who dropped the column", "Who removed the email column?", "who renamed that table",
-			"who altered the users table", "who added this index", "who changed the schema", "who dropped orders.note",
+			"who dropped orders.note",
 		},
-		"timeline shop-staging": {"who dropped the column email on staging"},
-		"timeline shop 48h":     {"who dropped the index yesterday"},
+		"timeline shop": {
+			"who altered the users table", "who added this index", "who changed the schema",
+		},
+		"timeline shop-staging dropped": {"who dropped the column email on staging"},
+		"timeline shop 48h dropped":     {"who dropped the index yesterday"},
 		"requests": {
 			"what's waiting for me", "What’s waiting for me?", "is anything waiting on us?", "what should I approve",
 			"anything for me to approve?", "what do I need to approve", "do I have anything to review",

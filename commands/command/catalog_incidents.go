@@ -34,6 +34,14 @@ var LogsInfo = declare(CommandInfo{
 	},
 })
 
+// DroppedArg lets the timeline answer "who dropped the column".
+var DroppedArg = Arg{
+	Name:     "dropped",
+	Kind:     FlagArg,
+	Optional: true,
+	Hint:     "begin with what migrations dropped or renamed in a week",
+}
+
 var TimelineInfo = declare(CommandInfo{
 	Path: "timeline", Chapter: "Applications", Risk: ops.RiskRead,
 	Summary: "changes and problems: deployments, migrations, restores, variables, errors, alarms, provider incidents",
@@ -45,6 +53,7 @@ var TimelineInfo = declare(CommandInfo{
 		OptionalAppArg,
 		{Name: "database", Kind: DatabaseArg, Optional: true, Hint: "one that no application uses"},
 		{Name: "hours", Kind: HoursArg, Optional: true, Hint: "how far back: 24, 24h, 7d or 2w. Default: one day"},
+		DroppedArg,
 	},
 })
 

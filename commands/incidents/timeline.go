@@ -15,6 +15,7 @@ import (
 const (
 	maxTimelineHours    = 30 * answer.HoursPerDay // the services keep their data no longer
 	maxTimelineRequests = 50
+	removalHours        = 7 * answer.HoursPerDay // as long as an Undo is possible
 )
 
 // TimelineCommand shows what changed next to what broke, so that people see the cause.
@@ -23,6 +24,9 @@ func TimelineCommand(t Tools) command.Command {
 		CommandInfo: command.TimelineInfo,
 		Parse: func(v command.Values) (WantedTimeline, []ops.Target, error) {
 			wanted := WantedTimeline{Hours: answer.HoursPerDay}
+			if v.Word(command.DroppedArg.Name) != "" {
+				wanted = WantedTimeline{Hours: removalHours, BeginsWithRemovals: true}
+			}
 			if n, given := v.Number("hours"); given {
 				wanted.Hours = min(n, maxTimelineHours)
 			}

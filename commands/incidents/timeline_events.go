@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -19,6 +20,7 @@ import (
 	"github.com/dbbot/dbbot/ops/platform/vercel"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/review/lint/breaking"
 )
 
 // collectEvents returns everything that happened in the period in the order of time, except the releases: they are the LivePeriods.
@@ -38,14 +40,8 @@ func (t timelineData) collectEvents() (events []releases.TimelineEvent) {
 		}
 	}
 	for _, r := range t.Releases.Schema.Applied {
-		text, severity := answer.Text{{Text: "migration "}, answer.LiteralName(r.Name)}, ops.NoSeverity
-		for _, b := range r.BreakingChanges() {
-			text, severity = append(text, answer.Span{Text: " " + b.Summary()}), ops.Warning
-		}
-		if request, isFound := t.findRequestOfMigration(r.Name, r.EndedAt); isFound {
-			text = answer.Textf("%v, requested by %v", text, command.RequesterText(request))
-		}
-		add(r.EndedAt, severity, text...)
+		event := t.describeMigration(r.Name, r.EndedAt, r.BreakingChanges())
+		add(event.At, event.Severity, event.Text...)
 	}
 	for _, change := range t.Releases.Schema.Watched.Changes {
 		add(change.SeenAt, ops.NoSeverity, answer.Span{Text: "dbbot saw " + change.Describe()})
@@ -83,6 +79,18 @@ func (t timelineData) collectEvents() (events []releases.TimelineEvent) {
 	}
 	slices.SortStableFunc(events, func(a, b releases.TimelineEvent) int { return a.At.Compare(b.At) })
 	return events
+}
+
+func (t timelineData) describeMigration(name string, at time.Time, changes []breaking.Change) releases.TimelineEvent {
+	event := releases.TimelineEvent{At: at, Text: answer.Textf("migration %v", answer.LiteralName(name))}
+	if len(changes) > 0 {
+		event.Severity = ops.Warning
+		event.Text = answer.Textf("%v %s", event.Text, strings.Join(ops.Map(changes, breaking.Change.Summary), ", "))
+	}
+	if request, isFound := t.findRequestOfMigration(name, at); isFound {
+		event.Text = answer.Textf("%v, requested by %v", event.Text, command.RequesterText(request))
+	}
+	return event
 }
 
 // findRequestOfMigration returns the request that was running a migration when it ended.
@@ -226,6 +234,8 @@ type WantedTimeline struct {
 	App    command.App
 	Target ops.Target
 	Hours  int
+
+	BeginsWithRemovals bool
 }
 
 // hasOwnTimelineEvent reports whether the timeline shows the migration or deployment of a request instead of the request.

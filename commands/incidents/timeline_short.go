@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/commands/problems"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/review/lint/breaking"
 )
 
 // maxShortEvents is how many of the latest events a short timeline has.
@@ -17,6 +18,10 @@ const maxShortEvents = 6
 func (t timelineData) buildShortAnswer(asker command.Asker, severity ops.Severity) *answer.View {
 	events := t.collectEventsAndReleases()
 	short := answer.NewShort(severity, t.shortTitle(len(events)))
+	if title, removals := t.listRemovals(); t.BeginsWithRemovals && len(removals) > 0 {
+		short.Title = title
+		events = removals
+	}
 	for _, cause := range t.causeSections(asker) {
 		lines := append([]answer.Text{answer.Textf("Likely cause: %v", cause.Summary)}, cause.Lines...)
 		short.AddParagraph(ops.NoSeverity, lines...).Buttons = cause.Buttons
@@ -59,6 +64,21 @@ func (t timelineData) shortTitle(eventCount int) string {
 		return "No new events " + period
 	}
 	return "No known changes or errors " + period
+}
+
+// listRemovals returns the migrations of the period that have dropped or renamed something, oldest first. The title
+// names the latest removal.
+func (t timelineData) listRemovals() (title string, events []releases.TimelineEvent) {
+	for _, r := range t.Releases.Schema.Applied {
+		removals := ops.Filter(r.BreakingChanges(), func(c breaking.Change) bool {
+			return c.Kind == breaking.Dropped || c.Kind == breaking.Renamed
+		})
+		if len(removals) > 0 && r.EndedAt.After(t.Since) {
+			title = "A migration " + answer.ShortName(removals[0].Summary())
+			events = append(events, t.describeMigration(r.Name, r.EndedAt, removals))
+		}
+	}
+	return title, events
 }
 
 func (t timelineData) collectEventsAndReleases() []releases.TimelineEvent {

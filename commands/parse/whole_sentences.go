@@ -23,13 +23,21 @@ const (
 
 	approverWords = `(?: (?:do|else|for|have|i|is|left|me|need|requests?|still|there|us|we))*`
 
-	schemaObject = `(?:columns?|constraints?|functions?|index|indexes|schema|tables?|triggers?|views?)`
+	whoStart     = politeStart + `who (?:just |has )?`
+	columnEnd    = `(?: \S+\.\S+)?$`
+	schemaObject = ` (?:\S+ ){0,2}(?:columns?|constraints?|functions?|index|indexes|schema|tables?|triggers?|views?)\b`
 )
 
 var wholeSentences = []wholeSentence{
 	{
-		pattern: lazyregexp.New(politeStart + `who (?:just |has )?(?:(?:dropped|renamed|altered)(?: \S+\.\S+)?$|` +
-			`(?:added|altered|changed|created|dropped|modified|removed|renamed) (?:\S+ ){0,2}` + schemaObject + `\b)`),
+		pattern: lazyregexp.New(whoStart + `(?:(?:dropped|renamed)` + columnEnd + `|(?:dropped|removed|renamed)` +
+			schemaObject + `)`),
+		path: command.TimelineInfo.Path,
+		flag: command.DroppedArg.Name,
+	},
+	{
+		pattern: lazyregexp.New(whoStart + `(?:altered` + columnEnd + `|(?:added|altered|changed|created|modified)` +
+			schemaObject + `)`),
 		path: command.TimelineInfo.Path,
 	},
 	{
