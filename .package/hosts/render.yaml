@@ -18,7 +18,6 @@ services:
       - {key: DATABASE_URL, sync: false}
       # The others are optional.
       - {key: DBBOT_OPERATOR, sync: false}
-      - {key: DBBOT_AUDIT_KEY, sync: false}
       - {key: DBBOT_NAME, sync: false}
       - {key: DBBOT_ONE_LOGIN, sync: false}
       - {key: DBBOT_REPOSITORY, sync: false}
