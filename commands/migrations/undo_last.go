@@ -57,7 +57,7 @@ func (t Tools) chooseUndoButton(ctx context.Context, d DatabaseMigrations, name 
 		}
 	}
 
-	warning := "That was " + answer.ShortName(name) + " when you asked. If another one has run since, this undoes that one."
+	warning := "That was " + answer.ShortName(name) + " when you asked. If a later one has run, this undoes that one."
 	return answer.Button{
 		Name:    "Undo",
 		ID:      "Undo migration",
