@@ -117,7 +117,8 @@ func (ch *ChangeHistory) listLaterReleases(r approval.Request) (later []LaterCha
 const maxBuildWait = 24 * time.Hour
 
 // isOwnRelease is true for a release of the request's commit. Without an earlier one, it is also true for the first
-// release of an application if its build has waited for the request. A rollback belongs to no migration.
+// release of an application if its build has waited for the request. A rollback belongs to no migration, and
+// neither does a later build of a commit that was live: it may have other variables.
 func isOwnRelease(released DatabaseChange, r approval.Request, all []DatabaseChange) bool {
 	change := RequestedChange(r)
 	earlier := ops.Filter(all, func(other DatabaseChange) bool {
@@ -127,7 +128,8 @@ func isOwnRelease(released DatabaseChange, r approval.Request, all []DatabaseCha
 		return other.StartedAt.After(released.StartedAt)
 	})
 	if released.Name.Text == change.Name.Text {
-		return !replacesNewer || command.EffectOf(r).ConcernsReleases()
+		isRedeployment := released.StartedAt.After(r.EndedAt) && hasOlderBuild(released, earlier)
+		return !isRedeployment && (!replacesNewer || command.EffectOf(r).ConcernsReleases())
 	}
 
 	wasLive := slices.ContainsFunc(earlier, func(other DatabaseChange) bool { return other.Name == released.Name })
@@ -140,6 +142,13 @@ func isOwnRelease(released DatabaseChange, r approval.Request, all []DatabaseCha
 		return other.Name.Text == change.Name.Text || other.EndedAt.After(change.StartedAt)
 	}
 	return released.Overlaps(change) && !slices.ContainsFunc(earlier, mayBeOwn)
+}
+
+// hasOlderBuild reports whether one of the other releases is an older build of the same commit.
+func hasOlderBuild(released DatabaseChange, others []DatabaseChange) bool {
+	return slices.ContainsFunc(others, func(other DatabaseChange) bool {
+		return other.Name == released.Name && other.StartedAt.Before(released.StartedAt)
+	})
 }
 
 // liveDataCommands change the live database, but have no follow-up.

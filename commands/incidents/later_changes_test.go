@@ -63,6 +63,8 @@ func TestNextChangeIsTheFirstThatDoesNotBelongToTheRequest(t *testing.T) {
 	own := newRelease("web", "aaaaaaa", -5, 1)
 	later := newRelease("web", "bbbbbbb", 2, 4)
 	waiting := newRelease("web", "ccccccc", -2, 2)
+	rebuilt := newRelease("web", "aaaaaaa", 3, 6)
+	ownBefore := newRelease("web", "aaaaaaa", -9, -5)
 	live := newRelease("web", "fffffff", -20, -15)
 	lastWeek := newRelease("web", "fffffff", -9000, -8990)
 	unlisted := newRelease("web", "eeeeeee", 0, 7)
@@ -84,7 +86,11 @@ func TestNextChangeIsTheFirstThatDoesNotBelongToTheRequest(t *testing.T) {
 		minute  int
 	}{
 		{"its own release", withReleases(own), "", 0},
-		{"its commit is built later", withReleases(newRelease("web", "aaaaaaa", 3, 6)), "", 0},
+		{"its commit is built later", withReleases(rebuilt), "", 0},
+		{"a later build is listed twice", withReleases(rebuilt, rebuilt), "", 0},
+		{"another application builds its commit", withReleases(own, newRelease("admin", "aaaaaaa", 3, 6)), "", 0},
+		{"its commit is deployed again", withReleases(own, rebuilt), "release aaaaaaa", 6},
+		{"its commit was live before, and is deployed again", withReleases(ownBefore, rebuilt), "release aaaaaaa", 6},
 		{"a newer commit has waited for it", withReleases(waiting), "", 0},
 		{"each application has waited", withReleases(own, newRelease("admin", "ddddddd", -2, 2)), "", 0},
 		{"an earlier release", withReleases(newRelease("web", "eeeeeee", -9, -5)), "", 0},
@@ -92,7 +98,7 @@ func TestNextChangeIsTheFirstThatDoesNotBelongToTheRequest(t *testing.T) {
 		{"a later release", withReleases(own, later), "release bbbbbbb", 4},
 		{"only a later release", withReleases(later), "release bbbbbbb", 4},
 		{"a second build has waited", withReleases(later, own, waiting), "release ccccccc", 2},
-		{"it ran after its release", withReleases(newRelease("web", "aaaaaaa", -9, -5), waiting), "release ccccccc", 2},
+		{"it ran after its release", withReleases(ownBefore, waiting), "release ccccccc", 2},
 		{"a rollback", withReleases(own, newRelease("web", "eeeeeee", -90, 7)), "release eeeeeee", 7},
 		{"a rollback to an old build", withReleases(newRelease("web", "eeeeeee", -9000, 7)), "release eeeeeee", 7},
 		{"a rollback to an unlisted build", withReleases(unlisted), "release eeeeeee", 7},
