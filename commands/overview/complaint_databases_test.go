@@ -44,6 +44,14 @@ func TestComplaintWithoutADatabaseIsAboutProduction(t *testing.T) {
 		{"customers cannot pay since the test on staging", "", all, all, "orders billing reporting"},
 		{"login fails, unlike staging", "", all, all, "orders billing reporting"},
 		{"sandbox is broken", "", all, all, "sandbox"},
+		{"login takes ages", "", all, all, "orders billing"},
+		{"pages take 20 seconds", "", all, all, "orders billing"},
+		{"the app is taking too long", "", all, all, "orders billing"},
+		{"is the app down?", "", all, all, "orders billing"},
+		{"is the website up?", "", all, all, "orders billing"},
+		{"are customers getting errors?", "", all, all, "orders billing"},
+		{"is the app down on staging?", "", all, all, "reporting"},
+		{"is the database down?", "", all, all, "orders billing reporting sandbox"},
 		{"is prod ok?", "", all, all, "orders billing"},
 		{"is everything ok?", "", all, all, "orders billing reporting sandbox"},
 	} {
@@ -84,6 +92,33 @@ func TestComplaintSaysWhichDatabasesItLeavesOut(t *testing.T) {
 	}
 }
 
+func TestQuestionAboutTheApplicationIsGreenIfProductionIsHealthy(t *testing.T) {
+	statuses := FakeStatus{Orders.Database: HealthyStatus(Orders), Reporting.Database: DownStatus(Reporting)}
+
+	got := Ask(t, NewStatusTools(statuses, ShopTargets...), Ana, "is the app down?").FirstAnswer()
+
+	if got.Verdict() != ops.OK || !strings.Contains(got.FormatText(), "Not included: reporting.") {
+		t.Errorf("got %s, want OK, and a note about reporting", got.FormatText())
+	}
+}
+
+func TestLongWaitIsAComplaintAboutProduction(t *testing.T) {
+	commands := AllCommands(Tools{Targets: ShopTargets})
+	for line, want := range map[string]bool{
+		"checkout takes forever":          true,
+		"one query takes 40 seconds":      true,
+		"which queries take the longest?": false,
+	} {
+		bound, err := commands.ParseLine(line)
+		testkit.FailOnError(t, err)
+
+		isLimited := slices.Equal(bound.Call.ComplaintDatabases, []string{Orders.Database})
+		if bound.Call.IsComplaint != want || isLimited != want {
+			t.Errorf("%s: got %s, want a complaint about production: %t", line, bound.Call, want)
+		}
+	}
+}
+
 func TestRefusedSentenceHasTheStatusOfItsDatabases(t *testing.T) {
 	commands := AllCommands(Tools{Targets: ShopTargets})
 	for line, want := range map[string]string{
@@ -91,6 +126,11 @@ func TestRefusedSentenceHasTheStatusOfItsDatabases(t *testing.T) {
 		"nothing is loading since the backup":       "complaint: status orders",
 		"staging is weird since the rollback":       "complaint: status reporting",
 		"nothing loads since the backup of staging": "complaint: status ",
+		"site broke after the deploy":               "complaint: status orders",
+		"checkout died after the release":           "complaint: status orders",
+		"we broke the site with the release":        "complaint: status orders",
+		"the site is back after the deploy":         "",
+		"keep this backup forever":                  "",
 		"can you roll back the thing":               "ambiguous: status orders",
 		"nothing to migrate":                        "ambiguous: status orders",
 		"backup":                                    "",

@@ -47,9 +47,12 @@ var (
 	// healthWords make a line a question about the state, even without a question mark: "all good".
 	healthWords = strings.Fields("alive cache fine good health healthy load ok okay restart state status up uptime")
 	// failureWords say that something has gone wrong. They lead to the status unless the sentence has a phrase of a command.
-	failureWords = strings.Fields("crash crashed crashes crashing dead denied down exceeded failure failures froze frozen gateway " +
-		"hang hanging hangs hung invalid laggy lost offline outage piling slow slower sluggish timed timeout timeouts timing " +
-		"unavailable unreachable unresponsive")
+	failureWords = strings.Fields("broke crash crashed crashes crashing dead denied died down exceeded failure " +
+		"failures froze frozen gateway hang hanging hangs hung invalid laggy lost offline outage piling slow slower " +
+		"sluggish timed timeout timeouts timing unavailable unreachable unresponsive")
+	// applicationWords name the application, its parts and its users.
+	applicationWords = strings.Fields("api app application cart checkout customers dashboard frontend homepage login " +
+		"page pages search signup site users website")
 )
 
 // reportsTrouble reports whether a line says that something does not work, in a person's words or in those of an error that
@@ -65,6 +68,11 @@ func (c CommandSet) reportsTrouble(words []Word, matches []phraseMatch) bool {
 
 	meansStatus := len(matches) == 0 || matches[0].Path == command.StatusInfo.Path && !matches[0].isPath
 	return hasFailureWord(texts) || meansStatus && !containsAny(texts, healthWords) || complainsAboutFeature(words, matches)
+}
+
+// asksAboutApplication reports whether a sentence asks for the present state of the application: "is the site down?".
+func asksAboutApplication(words []Word, path string) bool {
+	return slices.Contains(currentStateQuestions, path) && containsAny(plainTexts(words), applicationWords)
 }
 
 // listComplaintDatabases returns the databases that a sentence names. Unless it is clearly only about these, it is also
@@ -153,7 +161,22 @@ func plainTexts(words []Word) []string {
 var allFailureWords = slices.Concat(failureWords, troubleWords, impossibleWords, []string{"isnt", "why"})
 
 func hasFailureWord(texts []string) bool {
-	return containsAny(texts, allFailureWords) || saysNothingWorks(texts)
+	return containsAny(texts, allFailureWords) || saysNothingWorks(texts) || saysItTakesLong(texts)
+}
+
+var (
+	takeWords     = strings.Fields("take takes taking took")
+	longTimeWords = strings.Fields("ages forever long longer minutes seconds")
+)
+
+// saysItTakesLong is true for "login takes ages" and "pages take 20 seconds", but not for "keep it forever".
+func saysItTakesLong(texts []string) bool {
+	const maxDistance = 3 // "takes way too long"
+	i := slices.IndexFunc(texts, func(text string) bool { return slices.Contains(takeWords, text) })
+	if i < 1 { // as the first word, it is an order
+		return false
+	}
+	return containsAny(texts[i+1:min(i+1+maxDistance, len(texts))], longTimeWords)
 }
 
 // saysNothingWorks is true for "nothing loads" and "nothing is working", but not for "nothing to migrate".

@@ -39,7 +39,7 @@ func (c CommandSet) interpretMatches(words []Word, matches []phraseMatch) (comma
 	}
 
 	marks := ops.CommandCall{IsComplaint: c.reportsTrouble(words, matches), IsGuessed: c.isSentence(words, matches)}
-	if marks.IsComplaint {
+	if marks.IsComplaint || (marks.IsGuessed && asksAboutApplication(words, bound.Path)) {
 		marks.ComplaintDatabases = c.listComplaintDatabases(words)
 	}
 	return markGuess(bound, marks), nil
@@ -140,12 +140,14 @@ func (c CommandSet) isAboutSomethingElse(words []Word) bool {
 // interpretUnmatched handles words that match no phrase: the number of a request, or a complaint, which the status may explain.
 func (c CommandSet) interpretUnmatched(words []Word) (command.BoundCall, error) {
 	status, unquoted := c.indexOf(command.StatusInfo.Path), splitQuotedTexts(words)
+	texts := plainTexts(words)
+	namesFailure := containsAny(texts, failureWords) || saysItTakesLong(texts)
 	switch {
 	case len(unquoted) > len(words) && c.isQuestion(unquoted): // people quote error messages
 		return c.interpretWords(unquoted)
 	case len(words) == 1 && strings.HasPrefix(words[0].Text, "#") && c.indexOf(command.RequestInfo.Path) >= 0:
 		return c.bindCall(command.RequestInfo.Call(words[0].Text))
-	case status >= 0 && (containsAny(plainTexts(words), failureWords) || isComplaint(words) && !c.isAboutSomethingElse(words)):
+	case status >= 0 && (namesFailure || isComplaint(words) && !c.isAboutSomethingElse(words)):
 		return c.bindGuessedQuestion(phraseMatch{Command: c.commands[status], typoCount: 1, RemainingWords: words})
 	}
 	return command.BoundCall{}, c.unclearWordsError(words)
