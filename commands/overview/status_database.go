@@ -233,7 +233,7 @@ func (d DatabaseStatus) BuildReport() command.Report {
 		r.AddFindings(ops.Finding{Topic: backups.BackupsTopic, Summary: "not configured in dbbot"})
 	}
 
-	r.Problems = putMissingMigrationFirst(problems.AddItems(r.Problems, d.problems))
+	r.Problems = orderCausesFirst(problems.AddItems(r.Problems, d.problems))
 	addProblemSections(&r)
 	d.addAppFailure(&r)
 	if d.Status.Down == nil && !d.mayFailRequests(r) {

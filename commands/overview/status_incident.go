@@ -23,20 +23,27 @@ func keepSeverityOfAlarm(findings []ops.Finding, open []problem.Problem) {
 	findings[i].Why = alarm.Consequence
 }
 
-// putMissingMigrationFirst moves the known cause before the statements that fail because of it.
-func putMissingMigrationFirst(items []command.Item) []command.Item {
-	i := slices.IndexFunc(items, func(item command.Item) bool {
-		return item.Kind == problem.MigrationMissing && !isAboutUnreleasedCode(item)
-	})
+// orderCausesFirst moves the known causes before the failing statements and the rollbacks that follow from them.
+func orderCausesFirst(items []command.Item) []command.Item {
 	symptom := slices.IndexFunc(items, func(item command.Item) bool {
-		return item.Topic == checks.FailingStatementsTopic || item.Kind == problem.StatementsFailing
+		isFailure := item.Topic == checks.FailingStatementsTopic || item.Kind == problem.StatementsFailing
+		return isFailure || isAboutRollbacks(item)
 	})
-	if symptom < 0 || i < symptom {
+	if symptom < 0 {
 		return items
 	}
 
-	cause := items[i]
-	return slices.Insert(slices.Delete(items, i, i+1), symptom, cause)
+	causes := ops.Filter(items[symptom:], isKnownCause)
+	others := slices.DeleteFunc(slices.Clone(items[symptom:]), isKnownCause)
+	return slices.Concat(items[:symptom], causes, others)
+}
+
+func isKnownCause(item command.Item) bool {
+	return item.Kind == problem.PrivilegeLost || (item.Kind == problem.MigrationMissing && !isAboutUnreleasedCode(item))
+}
+
+func isAboutRollbacks(item command.Item) bool {
+	return item.Topic == checks.ThroughputTopic || item.Kind == problem.RollbacksUnusual
 }
 
 func isAboutUnreleasedCode(item command.Item) bool {
@@ -50,9 +57,7 @@ func (d DatabaseStatus) mayFailRequests(r command.Report) bool {
 
 // isIncident reports whether customers may be affected. A lasting risk, such as an old backup, keeps all figures.
 func (d DatabaseStatus) isIncident(r command.Report) bool {
-	hasRollbacks := slices.ContainsFunc(r.ListProblems(), func(item command.Item) bool {
-		return item.Topic == checks.ThroughputTopic || item.Kind == problem.RollbacksUnusual
-	})
+	hasRollbacks := slices.ContainsFunc(r.ListProblems(), isAboutRollbacks)
 	hasStopped := r.Caveat.MayBeOutage && d.Target.IsProduction()
 	return d.isDown() || d.mayFailRequests(r) || hasRollbacks || hasStopped
 }

@@ -51,6 +51,38 @@ func TestIncidentBeginsWithCauseAndButtonAndHasFewFigures(t *testing.T) {
 	}
 }
 
+func TestLostPrivilegeComesBeforeItsConsequences(t *testing.T) {
+	const lostTitle = "The application has lost a privilege on shop00"
+	const fix = "GRANT DELETE ON carts TO web;"
+	newAlarm := func(kind problem.Kind) alarm.Alarm {
+		return alarm.Alarm{Problem: problem.Problem{Database: "shop00", Kind: kind, Summary: "something has changed"}}
+	}
+	lost := newAlarm(problem.PrivilegeLost)
+	lost.FixSQL = fix
+	suspectStatement := func(_ int, s *postgres.Status) { stopStatement(s, "") }
+
+	for _, tt := range []struct {
+		name    string
+		change  func(int, *postgres.Status)
+		alarms  []alarm.Alarm
+		isFirst bool
+	}{
+		{"a statement may be failing", suspectStatement, []alarm.Alarm{lost}, true},
+		{"rollbacks", keepHealthy, []alarm.Alarm{newAlarm(problem.RollbacksUnusual), lost}, true},
+		{"both", suspectStatement, []alarm.Alarm{newAlarm(problem.RollbacksUnusual), lost}, true},
+		{"a critical problem", suspectStatement, []alarm.Alarm{lost, newAlarm(problem.BackupNotStarted)}, false},
+	} {
+		tools := newShopTools(1, tt.change)
+		tools.SetRecords(FakeRecords{Alarms: alarm.State{Open: []alarm.Incident{{Alarms: tt.alarms}}}})
+
+		got := Ask(t, tools, Ana, "status").FirstAnswer()
+		isFirst := got.Title == lostTitle && strings.Contains(got.FormatText(), fix)
+		if isFirst != tt.isFirst {
+			t.Errorf("%s: got %s\nwant the privilege and its fix first: %t", tt.name, got.FormatText(), tt.isFirst)
+		}
+	}
+}
+
 func TestLastingRiskKeepsAllFigures(t *testing.T) {
 	tools := newShopTools(1, keepHealthy)
 	overdue := problem.Problem{Database: "shop00", Kind: problem.BackupNotStarted, Summary: "no backup has started"}

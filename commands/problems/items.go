@@ -69,12 +69,20 @@ func Describe(p problem.Problem) command.Item {
 	}
 
 	if p.FixSQL != "" {
-		item.Advice = append(item.Advice, ops.Code(p.FixSQL))
+		item.Advice = append(item.Advice, formatFixSQL(p))
 	}
 	if p.Kind != problem.TaskFailing { // no question says more about a task
 		item.Question = p.Kind.Definition().Question
 	}
 	return item
+}
+
+// formatFixSQL recommends the statements, so that they get buttons, unless the problem has a button of its own.
+func formatFixSQL(p problem.Problem) ops.Text {
+	if p.Suggestion != nil {
+		return ops.Code(p.FixSQL)
+	}
+	return ops.SQL(strings.Split(p.FixSQL, "\n")...)
 }
 
 func findSection(p problem.Problem) ops.Topic {
