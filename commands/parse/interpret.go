@@ -147,7 +147,7 @@ func (c CommandSet) interpretUnmatched(words []Word) (command.BoundCall, error) 
 		return c.interpretWords(unquoted)
 	case len(words) == 1 && strings.HasPrefix(words[0].Text, "#") && c.indexOf(command.RequestInfo.Path) >= 0:
 		return c.bindCall(command.RequestInfo.Call(words[0].Text))
-	case status >= 0 && (namesFailure || isComplaint(words) && !c.isAboutSomethingElse(words)):
+	case status >= 0 && (namesFailure || (isComplaint(words) && !c.isAboutSomethingElse(words))):
 		return c.bindGuessedQuestion(phraseMatch{Command: c.commands[status], typoCount: 1, RemainingWords: words})
 	}
 	return command.BoundCall{}, c.unclearWordsError(words)
