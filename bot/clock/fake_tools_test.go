@@ -162,7 +162,7 @@ func (fakeTools) ResumableRewindProviders() map[string]restorepoint.ResumableSer
 
 func (fakeTools) DropExpiredUndoTables(context.Context, string, time.Time) error { return nil }
 
-func (fakeTools) RepairUndoTables(context.Context, string) (int, error) { return 0, nil }
+func (fakeTools) RenewUndoReaders(context.Context, string) (int, error) { return 0, nil }
 
 func (fakeTools) CheckBackups(
 	ctx context.Context, database string, stored []backup.Backup, open []problem.Problem,

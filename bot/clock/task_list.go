@@ -54,7 +54,6 @@ type tick struct {
 func (s *Scheduler) listTimerTasks() []Task {
 	return slices.Concat(
 		ops.Filter((&tick{Scheduler: s}).listTasks(), s.needsTimer),
-		ops.Map(s.Databases, s.newUndoRepairTask),
 	)
 }
 

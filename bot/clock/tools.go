@@ -76,5 +76,5 @@ type CopyTools interface {
 // UndoTableTools maintains the tables that changes of rows have left in a database.
 type UndoTableTools interface {
 	DropExpiredUndoTables(ctx context.Context, database string, now time.Time) error
-	RepairUndoTables(ctx context.Context, database string) (repaired int, err error)
+	RenewUndoReaders(ctx context.Context, database string) (renewed int, err error)
 }

@@ -78,7 +78,7 @@ func (s Service) renewReaders(ctx context.Context, database string) {
 	defer cancel()
 
 	// The steps have run, so this must not fail the request. A background task repeats it, and reports its errors.
-	_, _ = s.RepairUndoTables(ctx, database)
+	_, _ = s.RenewUndoReaders(ctx, database)
 }
 
 func predictLocks(steps []apply.PreparedStep) []apply.PreparedStep {

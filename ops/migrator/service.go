@@ -162,14 +162,14 @@ func (s Service) DropExpiredUndoTables(ctx context.Context, database string, now
 	return tablerows.DropExpiredUndoTables(ctx, conn, now)
 }
 
-// RepairUndoTables renews the readers of the undo tables. It returns how many tables it has changed.
-func (s Service) RepairUndoTables(ctx context.Context, database string) (int, error) {
+// RenewUndoReaders follows revoked privileges. It returns how many tables it has changed.
+func (s Service) RenewUndoReaders(ctx context.Context, database string) (int, error) {
 	conn, err := s.connectForUndoTables(ctx, database)
 	if err != nil {
 		return 0, err
 	}
 	defer connect.Close(conn)
-	return tablerows.RepairUndoTables(ctx, conn)
+	return tablerows.RenewUndoReaders(ctx, conn)
 }
 
 func (s Service) connectForUndoTables(ctx context.Context, database string) (*pgx.Conn, error) {

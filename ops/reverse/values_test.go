@@ -139,7 +139,7 @@ func TestOnlyReadersOfTheWholeTableCanReadItsSavedRows(t *testing.T) {
 	} {
 		s := newShop(t, "ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO visitor")
 		s.migrate(sql)
-		_, err := tablerows.RepairUndoTables(t.Context(), clustertest.Connect(t, s.url))
+		_, err := tablerows.RenewUndoReaders(t.Context(), clustertest.Connect(t, s.url))
 		testkit.FailOnError(t, err)
 
 		table := s.listReversesNewestFirst()[0].UndoTable

@@ -174,8 +174,8 @@ func TestSavedRowsLoseAReaderWhoHasLostTheTable(t *testing.T) {
 			const groupSQL = "SELECT roleid::regrole::text FROM pg_auth_members WHERE member = '%s'::regrole"
 			group := d.readText(fmt.Sprintf(groupSQL, reader.name))
 			d.exec(strings.NewReplacer(":group", group, ":reader", reader.name).Replace(change))
-			_, err := tablerows.RepairUndoTables(t.Context(), d.conn)
-			d.failOnError("repair", err)
+			_, err := tablerows.RenewUndoReaders(t.Context(), d.conn)
+			d.failOnError("renewal", err)
 
 			if got := d.canRead(reader, d.last); got != want {
 				t.Errorf("the role can read the saved rows: got %t, want %t", got, want)
@@ -184,55 +184,16 @@ func TestSavedRowsLoseAReaderWhoHasLostTheTable(t *testing.T) {
 	}
 }
 
-// deleteAsOlderVersion deletes the notes 1 and 2, and saves them as version 1b5151a9 did for a series.
-func (o *ownedDatabase) deleteAsOlderVersion() {
+func (o *ownedDatabase) expectRenewals(want int) {
 	o.t.Helper()
-	o.last.Request++
-	o.exec(fmt.Sprintf(`CREATE TABLE %[1]s (n bigint GENERATED ALWAYS AS IDENTITY, relation text NOT NULL,
-			key jsonb NOT NULL, was jsonb, became jsonb, changes int NOT NULL DEFAULT 1, PRIMARY KEY (relation, key));
-		INSERT INTO %[1]s (relation, key, was) VALUES
-			('public.notes', '{"id": "1"}', '{"id": "1", "tag": "a", "body": "one"}'),
-			('public.notes', '{"id": "2"}', '{"id": "2", "tag": null, "body": "two"}');
-		DELETE FROM notes WHERE id < 3`, o.last))
-}
-
-func (o *ownedDatabase) expectRepairs(want int) {
-	o.t.Helper()
-	got, err := tablerows.RepairUndoTables(o.t.Context(), o.conn)
-	o.failOnError("repair", err)
+	got, err := tablerows.RenewUndoReaders(o.t.Context(), o.conn)
+	o.failOnError("renewal", err)
 	if got != want {
-		o.t.Errorf("got %d repaired tables, want %d", got, want)
+		o.t.Errorf("got %d changed tables, want %d", got, want)
 	}
 }
 
-func TestRepairedTableOfOlderVersionIsDumpedAndUndone(t *testing.T) {
-	t.Parallel()
-	d := newOwnedDatabase(t, notesSchemaSQL)
-	nightly := d.newDumpRole("GRANT SELECT ON notes, labels TO :group")
-	stranger := d.newDumpRole("GRANT SELECT ON labels TO :reader")
-	before := d.readState()
-	d.deleteAsOlderVersion()
-	series := d.last
-	d.last.Request += 10 // leaves a number for the undo of the series
-	d.runInSeries(series, "DELETE FROM labels")
-	if nightly.dump(t) == nil {
-		t.Fatal("the dump works before the repair")
-	}
-
-	d.expectRepairs(1)
-	d.expectRepairs(0)
-	d.failOnError("dump", nightly.dump(t))
-	if d.canRead(stranger, series) {
-		t.Error("a role without privileges on notes can read the saved notes")
-	}
-
-	d.runInSeries(series, "DELETE FROM notes")
-	d.last = series
-	d.undoLast()
-	d.expectState("after the undo", before)
-}
-
-func TestRepairGrantsOnlyValuesThatTheirTableStillHas(t *testing.T) {
+func TestRenewalGrantsOnlyValuesThatTheirTableStillHas(t *testing.T) {
 	t.Parallel()
 	for migration, want := range map[string]bool{
 		"ALTER TABLE notes ADD more text": true,
@@ -242,36 +203,16 @@ func TestRepairGrantsOnlyValuesThatTheirTableStillHas(t *testing.T) {
 		t.Run(migration, func(t *testing.T) {
 			t.Parallel()
 			d := newOwnedDatabase(t, notesSchemaSQL)
-			d.deleteAsOlderVersion()
-			d.exec(migration)
+			former := d.newDumpRole("GRANT SELECT ON notes TO :reader")
+			d.run("DELETE FROM notes")
+			d.exec("REVOKE SELECT ON notes FROM "+former.name, migration)
 			reader := d.newDumpRole("GRANT SELECT ON ALL TABLES IN SCHEMA public TO :reader")
 
-			d.expectRepairs(1)
+			d.expectRenewals(1)
 
 			if got := d.canRead(reader, d.last); got != want {
 				t.Errorf("the role can read the saved rows: got %t, want %t", got, want)
 			}
 		})
 	}
-}
-
-func TestRepairSkipsATableThatADumpHasLocked(t *testing.T) {
-	testkit.SkipIfShort(t)
-	t.Parallel()
-	d := newOwnedDatabase(t, notesSchemaSQL)
-	d.deleteAsOlderVersion()
-	dump := &ownedDatabase{t: t, conn: clustertest.Connect(t, d.url)}
-	dump.exec("BEGIN", "LOCK "+d.last.String()+" IN ACCESS SHARE MODE")
-	d.deleteAsOlderVersion()
-
-	repaired, err := tablerows.RepairUndoTables(t.Context(), d.conn)
-	if err == nil {
-		t.Error("got no error for the locked table")
-	}
-	if repaired != 1 {
-		t.Errorf("got %d repaired tables, want 1", repaired)
-	}
-
-	dump.exec("COMMIT")
-	d.expectRepairs(1)
 }

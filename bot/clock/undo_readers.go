@@ -10,30 +10,6 @@ import (
 	"github.com/dbbot/dbbot/ops/tablerows"
 )
 
-const (
-	undoRepairDelay   = time.Minute
-	undoRepairTimeout = 2 * time.Minute
-)
-
-// newUndoRepairTask repairs the undo tables of older versions. It runs after each start, because an older version may
-// have run since the last one.
-func (s *Scheduler) newUndoRepairTask(d Database) Task {
-	return Task{
-		Task: problem.Task{
-			Name:        "undo_repair",
-			Database:    d.Name,
-			IsSecondary: true,
-			Activity:    "Repairing the Undo tables of " + d.Name,
-			Consequence: "Your own pg_dump of " + d.Name + " may fail",
-		},
-		Interval:        undoRepairDelay,
-		Timeout:         undoRepairTimeout,
-		IsLocal:         true,
-		EndsWithSuccess: true,
-		Run:             func(ctx context.Context) error { return s.repairUndoTables(ctx, d.Name) },
-	}
-}
-
 // newUndoReadersTask notices privileges that were revoked outside dbbot. It wakes no sleeping database.
 func (t *tick) newUndoReadersTask(d Database) Task {
 	return Task{
@@ -51,13 +27,13 @@ func (t *tick) newUndoReadersTask(d Database) Task {
 			if _, isRead := t.findStatus(d.Name); !isRead {
 				return errSkipped
 			}
-			return t.repairUndoTables(ctx, d.Name)
+			return t.renewUndoReaders(ctx, d.Name)
 		},
 	}
 }
 
-// repairUndoTables connects only after a recent change, so that it wakes no sleeping database without need.
-func (s *Scheduler) repairUndoTables(ctx context.Context, database string) error {
+// renewUndoReaders connects only after a recent change, so that it wakes no sleeping database without need.
+func (s *Scheduler) renewUndoReaders(ctx context.Context, database string) error {
 	state, err := s.StateDB()
 	if err != nil {
 		return errSkipped // outage.go reports that
@@ -78,9 +54,9 @@ func (s *Scheduler) repairUndoTables(ctx context.Context, database string) error
 		return nil
 	}
 
-	repaired, err := s.UndoTables.RepairUndoTables(ctx, database)
-	if repaired > 0 {
-		s.Log.Info("repaired Undo tables", "database", database, "tables", repaired)
+	renewed, err := s.UndoTables.RenewUndoReaders(ctx, database)
+	if renewed > 0 {
+		s.Log.Info("renewed the readers of Undo tables", "database", database, "tables", renewed)
 	}
 	return err
 }

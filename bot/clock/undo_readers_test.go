@@ -12,18 +12,18 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-// repairRecorder has the databases whose undo tables were repaired.
-type repairRecorder struct {
+// renewalRecorder has the databases in which readers were renewed.
+type renewalRecorder struct {
 	UndoTableTools
 	databases []string
 }
 
-func (r *repairRecorder) RepairUndoTables(_ context.Context, database string) (int, error) {
+func (r *renewalRecorder) RenewUndoReaders(_ context.Context, database string) (int, error) {
 	r.databases = append(r.databases, database)
 	return 1, nil
 }
 
-func TestUndoRepairConnectsOnlyIfRowsMayHaveChanged(t *testing.T) {
+func TestRenewalOfReadersConnectsOnlyIfRowsMayHaveChanged(t *testing.T) {
 	t.Parallel()
 	backup := approval.Request{Command: "backup now"}
 	for name, test := range map[string]struct {
@@ -38,26 +38,26 @@ func TestUndoRepairConnectsOnlyIfRowsMayHaveChanged(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := newSchedulerFixture(t)
-			recorder := &repairRecorder{}
+			recorder := &renewalRecorder{}
 			n.UndoTables = recorder
 			n.Options.StateDB = func() (StateDB, error) { return &finishedRequestStore{requests: test.requests}, nil }
 
-			if err := n.newUndoRepairTask(Database{Name: "orders"}).Run(t.Context()); err != nil {
+			if err := n.renewUndoReaders(t.Context(), "orders"); err != nil {
 				t.Fatal(err)
 			}
 			if !slices.Equal(recorder.databases, test.want) {
-				t.Errorf("got repairs of %q, want %q", recorder.databases, test.want)
+				t.Errorf("got renewals in %q, want %q", recorder.databases, test.want)
 			}
 		})
 	}
 }
 
-func TestUndoRepairWaitsForTheStateDatabase(t *testing.T) {
+func TestRenewalOfReadersWaitsForTheStateDatabase(t *testing.T) {
 	t.Parallel()
 	n := newSchedulerFixture(t)
 	n.Options.StateDB = func() (StateDB, error) { return nil, ops.ErrUnavailable }
 
-	err := n.newUndoRepairTask(Database{Name: "orders"}).Run(t.Context())
+	err := n.renewUndoReaders(t.Context(), "orders")
 	if !errors.Is(err, errSkipped) {
 		t.Errorf("got %v, want a skipped run, which is repeated", err)
 	}
@@ -66,7 +66,7 @@ func TestUndoRepairWaitsForTheStateDatabase(t *testing.T) {
 func TestReadersAreRenewedOnlyInADatabaseThatWasJustRead(t *testing.T) {
 	t.Parallel()
 	n := newSchedulerFixture(t)
-	recorder := &repairRecorder{}
+	recorder := &renewalRecorder{}
 	n.UndoTables = recorder
 	store := &finishedRequestStore{requests: []approval.Request{{Command: command.RunInfo.Path}}}
 	n.Options.StateDB = func() (StateDB, error) { return store, nil }

@@ -13,13 +13,10 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
-const hasIdentitySQL = "EXISTS (SELECT FROM pg_catalog.pg_attribute WHERE attrelid = c.oid AND attidentity <> '')"
-
-// RepairUndoTables revokes the undo tables from roles that may no longer read their rows. It also drops the sequences
-// that older versions gave these tables, and which made other roles' pg_dump fail. It returns how many tables it has
-// changed. A table that is in use does not stop the repair of the others.
-func RepairUndoTables(ctx context.Context, conn *pgx.Conn) (repaired int, _ error) {
-	tables, err := listUndoTables(ctx, conn, "(c.relacl IS NOT NULL OR "+hasIdentitySQL+")")
+// RenewUndoReaders revokes the undo tables from roles that may no longer read their rows. It returns how many tables it
+// has changed. A table that is in use does not stop the others.
+func RenewUndoReaders(ctx context.Context, conn *pgx.Conn) (renewed int, _ error) {
+	tables, err := listUndoTables(ctx, conn, "c.relacl IS NOT NULL")
 	if err != nil {
 		return 0, err
 	}
@@ -28,19 +25,19 @@ func RepairUndoTables(ctx context.Context, conn *pgx.Conn) (repaired int, _ erro
 	for _, u := range tables {
 		isChanged := false
 		err := pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) (err error) {
-			isChanged, err = u.repair(ctx, tx.Conn())
+			isChanged, err = u.renewReaders(ctx, tx.Conn())
 			return err
 		})
 		if err != nil {
 			failures = append(failures, err)
 		} else if isChanged {
-			repaired++
+			renewed++
 		}
 	}
-	return repaired, errors.Join(failures...)
+	return renewed, errors.Join(failures...)
 }
 
-func (u UndoTable) repair(ctx context.Context, tx *pgx.Conn) (isChanged bool, _ error) {
+func (u UndoTable) renewReaders(ctx context.Context, tx *pgx.Conn) (isChanged bool, _ error) {
 	// A running dump holds its lock for long, and an undo would wait behind us.
 	if err := connect.ExecScript(ctx, tx, connect.CatalogSettingsSQL, "SET LOCAL lock_timeout = '1s'"); err != nil {
 		return false, err
@@ -51,21 +48,8 @@ func (u UndoTable) repair(ctx context.Context, tx *pgx.Conn) (isChanged bool, _ 
 		return false, err
 	}
 	difference, err := u.compareReaders(ctx, tx, tables)
-	if err != nil {
+	if err != nil || len(difference.Excess) == 0 {
 		return false, err
-	}
-
-	hasIdentity := false
-	const identitySQL = "SELECT " + hasIdentitySQL + " FROM pg_catalog.pg_class c WHERE oid = $1::regclass"
-	if err := tx.QueryRow(ctx, identitySQL, u.String()).Scan(&hasIdentity); err != nil {
-		return false, err
-	}
-	if hasIdentity {
-		if err := connect.ExecScript(ctx, tx, fmt.Sprintf("ALTER TABLE %s ALTER n DROP IDENTITY", u)); err != nil {
-			return false, err
-		}
-	} else if len(difference.Excess) == 0 {
-		return false, nil
 	}
 	if err := u.revokeReading(ctx, tx, difference.Excess); err != nil {
 		return false, err
