@@ -125,7 +125,6 @@ func commandListView(commands []command.CommandInfo) answer.View {
 
 func commandHelpView(about command.CommandInfo, asker command.Asker, databases []ops.Target) answer.View {
 	view := answer.View{Title: "/db " + about.Usage(), Lead: answer.PlainText(answer.Capitalize(about.Summary) + ".")}
-	view.JSONTitle = about.UsePath(view.Title)
 	arguments := answer.Section{ID: "arguments", Title: "Arguments"}
 	for _, arg := range about.Args {
 		if arg.Kind != command.NamedArg || arg.Optional { // only buttons set the others

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/commands"
-	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/queries"
@@ -122,24 +121,6 @@ func fullyConfiguredTools() Tools {
 		Databases: map[string]command.Database{
 			Reporting.Database: {Migrations: migrate.Folder{Tool: migrate.Prisma}, Backups: &command.BackupRules{}, Provider: NewFakeNeon()},
 		},
-	}
-}
-
-func TestMessagesSayRestoreWhileOldNamesAndJSONTitlesRemain(t *testing.T) {
-	tools := fullyConfiguredTools()
-	for _, about := range ops.Filter(command.Catalog(), func(c command.CommandInfo) bool { return c.Spelling != "" }) {
-		for _, example := range []string{AdaptExample(about), about.UsePath(AdaptExample(about))} {
-			if call, err := AllCommands(tools).ParseLine(example); err != nil || call.Path != about.Path {
-				t.Errorf("%s: got %v, %v, want %s", example, call.Call, err, about.Path)
-			}
-		}
-
-		page := Ask(t, tools, Ana, "help "+about.Path)
-		document, _ := answer.MarshalDocument(page)
-		text := page.FormatText() + Ask(t, tools, Ana, "help all").FormatText()
-		if strings.Contains(text, about.Path) || !strings.Contains(string(document), `"title": "/db `+about.Path) {
-			t.Errorf("got\n%s\n%s\nwant %q only in the JSON title", text, document, about.Path)
-		}
 	}
 }
 

@@ -16,8 +16,11 @@ import (
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 )
 
-// nameSet has names that scripts may rely on, such as "backup now --store" or `.sections[].title="Server TLS"`.
+// nameSet has names that scripts may rely on, such as "backup now --store" or `.sections[].id="server_tls"`.
 type nameSet map[string]bool
+
+// removedNames matches the names that the upgrade page tells people to replace.
+var removedNames = regexp.MustCompile(`\[\]\.(Hash|ValueHash)$|\.lines\.(at work|found in the cache)`)
 
 func lastRelease(t *testing.T) string {
 	t.Helper()
@@ -40,7 +43,7 @@ func expectSameNames(t *testing.T, subject string, readNames func(program string
 	}
 	after := readNames(lastRelease(t))
 	for _, name := range slices.Sorted(maps.Keys(before)) {
-		if after[name] {
+		if after[name] && !removedNames.MatchString(name) {
 			t.Errorf("%s: the last release has %s, and this version does not", subject, name)
 		}
 	}
@@ -99,7 +102,7 @@ var questions = []string{
 	"tables orders shop", "timeline", "trend shop", "vacuum", "watch", "whoami",
 }
 
-func TestJSONKeysTitlesAndMetricsOfLastReleaseRemain(t *testing.T) {
+func TestJSONKeysIDsAndMetricsOfLastReleaseRemain(t *testing.T) {
 	t.Parallel()
 	release := lastRelease(t)
 	i := newInstallation(t)
@@ -189,9 +192,7 @@ func parseJSONNames(t *testing.T, output string) nameSet {
 	}
 }
 
-var number = regexp.MustCompile(`\d[\d.,]*`)
-
-// addJSONNames adds the path of each key, and each title without its numbers.
+// addJSONNames adds the path of each key, and each id.
 func addJSONNames(names nameSet, path string, value any) {
 	names[path] = true
 	switch value := value.(type) {
@@ -204,19 +205,19 @@ func addJSONNames(names nameSet, path string, value any) {
 			addJSONNames(names, path+"[]", child)
 		}
 	case string:
-		if strings.HasSuffix(path, ".title") {
-			names[path+`="`+number.ReplaceAllString(value, "N")+`"`] = true
+		if strings.HasSuffix(path, "[].id") {
+			names[path+`="`+value+`"`] = true
 		}
 	}
 }
 
-func TestRenamedKeyOrTitleChangesJSONNames(t *testing.T) {
+func TestRenamedKeyOrIDChangesJSONNames(t *testing.T) {
 	t.Parallel()
 	want := nameSet{
 		"": true, ".sections": true, ".sections[]": true, ".sections[].verdict": true,
-		".sections[].title": true, `.sections[].title="N locks"`: true,
+		".sections[].id": true, `.sections[].id="locks"`: true,
 	}
-	if got := parseJSONNames(t, `{"sections": [{"title": "1,200 locks"}, {"verdict": "good"}]}`); !maps.Equal(got, want) {
+	if got := parseJSONNames(t, `{"sections": [{"id": "locks"}, {"verdict": "good"}]}`); !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }

@@ -58,7 +58,7 @@ type DocumentCode struct {
 }
 
 // DocumentChart is a Chart. The unit says whether the figures are bytes, seconds, per cent or per second. A null is a
-// gap. Series lists each line once; Lines also has some of them under a former key.
+// gap. Series has the ids of the lines.
 type DocumentChart struct {
 	ID     string                `json:"id"`
 	Title  string                `json:"title"`
@@ -73,12 +73,9 @@ type DocumentChart struct {
 // unknownID is the id of the parts of a plan or an outcome that an older version stored.
 const unknownID = "unknown"
 
-// formerLineKeys are the keys under which older versions printed a chart's line, by the id of the line.
-var formerLineKeys = map[string]string{"running": "at work", "cache_hits": "found in the cache"}
-
 func MarshalDocument(v View) ([]byte, error) {
 	d := Document{
-		Title: cmp.Or(v.JSONTitle, v.Title), Headline: v.FirstAnswer().Title, Severity: v.Verdict(),
+		Title: v.Title, Headline: v.FirstAnswer().Title, Severity: v.Verdict(),
 		Lead: v.Lead.String(), Notes: FormatTexts(v.Notes), NotChecked: v.NotChecked,
 	}
 	for _, part := range v.Parts {
@@ -100,7 +97,7 @@ func (s Section) toDocument() DocumentSection {
 	return DocumentSection{
 		ID:        cmp.Or(s.ID, unknownID),
 		MergedIDs: s.MergedIDs,
-		Title:     cmp.Or(s.JSONTitle, s.Title),
+		Title:     s.Title,
 		Severity:  s.Severity,
 		Summary:   s.Summary.String(),
 		Lines:     FormatTexts(s.Lines),
@@ -139,9 +136,6 @@ func (c Chart) toDocument() DocumentChart {
 	for _, line := range c.Lines {
 		d.Series = append(d.Series, DocumentKey{ID: cmp.Or(line.ID, unknownID), Key: line.Name})
 		d.Lines[line.Name] = line.Points
-		if formerKey, ok := formerLineKeys[line.ID]; ok {
-			d.Lines[formerKey] = line.Points
-		}
 	}
 	return d
 }

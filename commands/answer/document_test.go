@@ -72,20 +72,14 @@ func TestAnswerStoredWithoutSectionIDsLoadsWithUnknownIDs(t *testing.T) {
 	}
 }
 
-func TestRenamedChartLinesKeepTheirFormerJSONKeys(t *testing.T) {
-	for _, tt := range []struct{ id, key, formerKey string }{
-		{"running", "running", "at work"},
-		{"cache_hits", "cache hits", "found in the cache"},
-	} {
-		line := ChartLine{ID: tt.id, Name: tt.key, Points: []*float64{new(7.0)}}
-		chart := exportView(t, View{Parts: []Part{{Chart: &Chart{Lines: []ChartLine{line}}}}}).Charts[0]
+func TestChartLinesHaveAnIDAndAKey(t *testing.T) {
+	line := ChartLine{ID: "cache_hits", Name: "cache hits", Points: []*float64{new(7.0)}}
+	chart := exportView(t, View{Parts: []Part{{Chart: &Chart{Lines: []ChartLine{line}}}}}).Charts[0]
 
-		want := map[string][]*float64{tt.key: line.Points, tt.formerKey: line.Points}
-		if !reflect.DeepEqual(chart.Lines, want) {
-			t.Errorf("lines = %v, want %v", chart.Lines, want)
-		}
-		if want := []DocumentKey{{ID: tt.id, Key: tt.key}}; !slices.Equal(chart.Series, want) {
-			t.Errorf("series = %v, want %v", chart.Series, want)
-		}
+	if want := map[string][]*float64{line.Name: line.Points}; !reflect.DeepEqual(chart.Lines, want) {
+		t.Errorf("lines = %v, want %v", chart.Lines, want)
+	}
+	if want := []DocumentKey{{ID: line.ID, Key: line.Name}}; !slices.Equal(chart.Series, want) {
+		t.Errorf("series = %v, want %v", chart.Series, want)
 	}
 }

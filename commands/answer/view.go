@@ -32,8 +32,6 @@ type View struct {
 	// the mark of an unknown result. Scripts get OK, because a quiet night must not fail them.
 	IsInconclusive bool `json:",omitempty"`
 
-	// JSONTitle replaces the title for scripts, if it is not empty.
-	JSONTitle string `json:"-"`
 	// Forecast is, in a plan, the beginning of the title that only applies while its request is pending.
 	Forecast string `json:",omitempty"`
 	// PastTitle is, in the short form of a plan, the title for its success. It may be empty.
@@ -127,7 +125,6 @@ type Section struct {
 	IsParagraph bool   `json:",omitempty"` // see Paragraph
 	IsAside     bool   `json:"-"`          // it is about something else, so its severity is no part of the verdict
 	Database    string `json:"-"`          // in an answer about several databases, the one that this section is about
-	JSONTitle   string `json:"-"`          // see View
 
 	Reasons map[string]string `json:",omitempty"` // for programs: the reason for each named thing; people read it in Lines
 }

@@ -232,7 +232,7 @@ func (t Tools) addVerificationResult(ctx context.Context, taken backup.Backup, v
 		view.Title = "Backup taken, checksum OK"
 	}
 	if taken.IsOnlyRead() {
-		view.Title, view.JSONTitle = "Backup taken and "+OnlyReadText, view.Title
+		view.Title = "Backup taken and " + OnlyReadText
 	}
 	view.AddSection(section)
 	if fault != nil {

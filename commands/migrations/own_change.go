@@ -150,7 +150,6 @@ func addLinterFindings(ctx context.Context, view *answer.View, set migrate.Migra
 	}
 
 	steps := apply.ParseSteps(added)
-	view.JSONTitle = summarizeSteps(steps).TitleForScripts("Apply " + ops.FormatCount(len(steps), "migration"))
 	result, _ := review.Run(ctx, review.Request{Steps: steps, EarlierSteps: earlier, Tool: set.Tool}) // only a database causes errors
 	view.Title, _ = formatTitles(steps, result)
 	for _, h := range result.Harms.OfDetector(harm.Linter).ListWarnings() {

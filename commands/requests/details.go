@@ -13,8 +13,7 @@ import (
 
 // RequestUpdateView begins the details of a request, which scripts and coding agents read: its command and its state.
 func RequestUpdateView(r approval.Request) answer.View {
-	title := fmt.Sprintf("%s: %s", RequestTitle(r), r.State)
-	return answer.View{Title: title, JSONTitle: command.FindInfo(r.Command).UsePath(title), Lead: requestStatus(r)}
+	return answer.View{Title: fmt.Sprintf("%s: %s", RequestTitle(r), r.State), Lead: requestStatus(r)}
 }
 
 func RequestTitle(r approval.Request) string {

@@ -181,7 +181,6 @@ func RequestSection(r approval.Request, link string) answer.Section {
 		ID: "request", Title: RequestTitle(r), Summary: answer.Textf("%s · on %v, %s · requested by %v%s",
 			r.State, answer.StrongSpan(r.Target.Database), r.Target.Environment, command.RequesterText(r), reason),
 	}
-	section.JSONTitle = command.FindInfo(r.Command).UsePath(section.Title)
 	if plan, ok := answer.ParseView(r.PlanView); ok && r.State == approval.Pending && len(plan.Lead) > 0 {
 		section.Lines = append(section.Lines, plan.Lead)
 	}

@@ -162,18 +162,6 @@ func TestTitleHasWordsForEachKindOfChange(t *testing.T) {
 	})
 }
 
-func TestTitleForScriptsKeepsItsWording(t *testing.T) {
-	for sql, want := range map[string]string{
-		"":                "Apply",
-		drizzleForeignKey: "Add foreign key posts_user_fk",
-		"CREATE TABLE a (); CREATE TABLE b (); ALTER TABLE c DROP d": "Apply: 1 dropped column, 2 new tables",
-	} {
-		if got := summarize(sql).TitleForScripts("Apply"); got != want {
-			t.Errorf("%s: got %q, want %q", sql, got, want)
-		}
-	}
-}
-
 func TestPastTitleUsesPastTense(t *testing.T) {
 	got := summarize("ALTER TABLE a ADD x int, DROP y").PastTitle("Applied")
 	if want := "Dropped column a.y and added column a.x"; got != want {

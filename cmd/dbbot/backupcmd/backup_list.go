@@ -104,7 +104,7 @@ func (bsc backupShowCommand) Run(ctx context.Context, p *terminal.Process) error
 	if bsc.JSON {
 		out := json.NewEncoder(p.Stdout)
 		out.SetIndent("", "  ")
-		err = out.Encode(newBackupJSON(b))
+		err = out.Encode(omitObjectAccess(b))
 	} else {
 		var all []backup.Backup
 		all, _, err = d.List(ctx, d.database.Name) // the retention of one backup depends on the others
@@ -113,4 +113,10 @@ func (bsc backupShowCommand) Run(ctx context.Context, p *terminal.Process) error
 		}
 	}
 	return terminal.ExitFailureUnless(err, b.PassedVerification())
+}
+
+// omitObjectAccess shortens a backup for printing. Only a restore needs that long list.
+func omitObjectAccess(b backup.Backup) backup.Backup {
+	b.Contents.ObjectAccess = nil
+	return b
 }

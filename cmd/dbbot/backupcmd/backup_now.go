@@ -136,7 +136,7 @@ func (bnc backupNowCommand) verifyAndReport(ctx context.Context, p *terminal.Pro
 	}
 	b := backup.Backup{Manifest: m, LastVerification: &v}
 	if bnc.JSON {
-		err = json.NewEncoder(p.Stdout).Encode(newBackupJSON(b))
+		err = json.NewEncoder(p.Stdout).Encode(omitObjectAccess(b))
 	} else {
 		fmt.Fprintf(p.Stdout, "%s was taken: %s, %s, in %s. It is in %s.\n",
 			m.ID, ops.FormatCount(len(m.SavedTables()), "table"),

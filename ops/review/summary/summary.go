@@ -5,7 +5,6 @@
 package summary
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,7 +14,6 @@ import (
 )
 
 const (
-	maxNamedChanges = 2  // more changes are counted
 	maxPhraseRunes  = 90 // a longer phrase does not fit a title
 	maxCountedKinds = 4  // the less harmful kinds become "other changes"
 )
@@ -60,31 +58,6 @@ func (s Summary) DeletesData() bool {
 		dropsData := c.action == drop && (c.noun == "table" || c.noun == "column")
 		return dropsData || c.action == truncate || c.action == deleteRows
 	})
-}
-
-// TitleForScripts names one or two changes, and counts more of them after the heading: "Apply 3 migrations: 1 dropped
-// column, 2 new tables". Its wording is part of the JSON output, so it stays. People read Title.
-func (s Summary) TitleForScripts(heading string) string {
-	var changes []change
-	isListed := map[change]bool{}
-	for _, c := range s.changes {
-		if !isListed[c.change] {
-			changes, isListed[c.change] = append(changes, c.change), true
-		}
-	}
-	if len(changes) == 0 {
-		return heading
-	}
-	slices.SortStableFunc(changes, func(a, b change) int { return cmp.Compare(a.action, b.action) })
-
-	if len(changes) <= maxNamedChanges {
-		presentVerb := func(w wording) string { return w.present }
-		phrases := ops.Map(changes, func(c change) string { return c.formatPhrase(presentVerb) })
-		if phrase := strings.Join(phrases, " and "); len([]rune(phrase)) <= maxPhraseRunes {
-			return capitalize(phrase)
-		}
-	}
-	return heading + ": " + formatCounts(changes)
 }
 
 // formatCounts returns the number of changes of each kind: "1 dropped column, 2 new tables".
