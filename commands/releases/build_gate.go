@@ -134,7 +134,7 @@ func (b buildGateCheck) compareWithLive(ctx context.Context, d vercel.Deployment
 
 	last := b.releases.Production.LastChange
 	if last.To == live.ID && d.CreatedAt.Before(last.At) {
-		isOwnRelease, err := b.tools.hasReleased(ctx, b.releases.App, live.ID)
+		isOwnRelease, err := b.tools.hasReleased(ctx, live.ID)
 		if err != nil {
 			return found, err
 		}

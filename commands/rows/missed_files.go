@@ -33,9 +33,6 @@ func (t Tools) readLaterMigrations(ctx context.Context, database string, source 
 	if err != nil {
 		return laterMigrations{err: err}
 	}
-	if source.lacksHistoryRows(earlier) {
-		return laterMigrations{err: &ops.Error{Message: "The copy has no migration history. Make a new one."}}
-	}
 
 	hasFolder := t.Databases[database].HasMigrations()
 	if hasFolder {
@@ -47,16 +44,6 @@ func (t Tools) readLaterMigrations(ctx context.Context, database string, source 
 	later.unread = comparison.Unread
 	later.hasHistory = hasFolder || len(present.Tables)+len(earlier.Tables) > 0
 	return later
-}
-
-// lacksHistoryRows is true for a partial copy that 0.17 or an older version has made.
-func (c copySource) lacksHistoryRows(copied toolhistory.State) bool {
-	if c.partialCopyOf == "" || len(copied.Tables) == 0 || copied.HasEntries() {
-		return false
-	}
-
-	comparison := c.backup.CompareHistories(copied)
-	return len(comparison.Changes)+len(comparison.Unread) > 0 // otherwise the backup's history was empty too
 }
 
 // listLaterFiles returns the files that have run since the time of a copy. With an error, some may be missing.

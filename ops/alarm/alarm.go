@@ -47,7 +47,7 @@ type Incident struct {
 	AcknowledgedBy   *Response `json:"Has,omitempty"`     // who takes care of the incident; may be nil
 	SnoozedBy        *Response `json:"Snoozed,omitempty"` // who wants no messages, and until when; may be nil
 	NotifiedAt       time.Time `json:"Called,omitzero"`   // when people were last notified
-	RemindAt         time.Time `json:"Again,omitzero"`    // time of the next reminder; zero if there is none
+	RemindAt         time.Time `json:"Again,omitzero"`    // time of the next reminder
 	ReminderCount    int       `json:"Times,omitempty"`   // automatic reminders since the last notification
 	RecurrenceCount  int       `json:"Back,omitempty"`    // how often the incident came back after its end
 }

@@ -9,9 +9,6 @@ import (
 func (e *evaluator) decideUpdateAndScheduleReminder(i *Incident) UpdateKind {
 	_, isOver := i.EndedAt()
 	_, hasRecovered := i.ExpectedEnd()
-	if i.RemindAt.IsZero() { // an earlier version stopped its reminders
-		i.RemindAt = i.NotifiedAt.Add(reminderDelays[len(reminderDelays)-1])
-	}
 	isReminderDue := i.IsUrgent() && !e.now.Before(i.RemindAt)
 	kind := e.updateKinds[i.ID]
 	switch {

@@ -52,12 +52,6 @@ func TestSuccessesOfAnOlderVersionAreContinued(t *testing.T) {
 	if !got.HasFallen() || got.UsualRate != 240 || len(got.ClientStops) > 0 {
 		t.Errorf("got %+v, want the stored fall", got)
 	}
-
-	withQueue := problem.Successes{At: old.At, Rate: 960, UsualRate: 960}
-	got = problem.Successes{At: old.At.Add(time.Minute), Rate: 60, QueueRate: 900}.Continue(withQueue)
-	if got.HasFallen() {
-		t.Errorf("got %+v, want no fall, because the old rate included the job queue", got)
-	}
 }
 
 func TestSuspectedFailureIsAnnouncedAndItsConfirmationShown(t *testing.T) {

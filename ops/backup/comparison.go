@@ -106,24 +106,9 @@ func (c comparison) listLostTables() []loss.LostTable {
 	}
 
 	now := c.addRestoredRows(c.newest, c.now)
-	lost := ops.Filter(listLostTables(now, earlier), func(table loss.LostTable) bool {
+	return ops.Filter(listLostTables(now, earlier), func(table loss.LostTable) bool {
 		return now[table.Name].isReset || !c.newest.Expected.Covers(table)
 	})
-	return c.omitPossiblePartitions(lost)
-}
-
-// omitPossiblePartitions is for a newest backup that names no roots. There, a dropped table may be a partition if
-// another name differs only in digits.
-func (c comparison) omitPossiblePartitions(lost []loss.LostTable) []loss.LostTable {
-	if c.newest.Contents.HasRoots {
-		return lost
-	}
-
-	patterns := map[string]bool{}
-	for _, t := range c.newest.Contents.Tables {
-		patterns[t.tableName().WithoutDigits()] = true
-	}
-	return ops.Filter(lost, func(t loss.LostTable) bool { return !t.IsDropped || !patterns[t.Name.WithoutDigits()] })
 }
 
 // listComparableSizes returns the predecessors whose size and duration say what is usual. It returns none if a known

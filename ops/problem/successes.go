@@ -73,9 +73,5 @@ func (s Successes) hasFallenDuringRestart(stored Successes) bool {
 		return false
 	}
 
-	rate := s.Rate
-	if stored.QueueRate == 0 { // older versions count the job queue too
-		rate += s.QueueRate
-	}
-	return rate < MaxFallenShare*stored.UsualRate && stored.UsualRate-rate >= MinMissingCalls
+	return s.Rate < MaxFallenShare*stored.UsualRate && stored.UsualRate-s.Rate >= MinMissingCalls
 }

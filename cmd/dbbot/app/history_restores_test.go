@@ -11,7 +11,6 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/testkit"
-	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 func newRestoringWorld(t *testing.T, prepare ...problemStep) *world {
@@ -115,20 +114,6 @@ func TestPartialCopyNamesAnOlderFileThatWasMergedLater(t *testing.T) {
 	plan, _ := h.carryOut("restore rows " + name + " shop as-is goods")
 
 	expectText(t, plan, older)
-}
-
-func TestPartialCopyOfAnOlderVersionSaysThatItHasNoHistory(t *testing.T) {
-	w := newRestoringWorld(t, asOwner(djangoHistorySQL+recordDjango("0001"), "INSERT INTO goods VALUES (1)"))
-	w.start()
-	name, _ := w.copyBackup(w.createBackup(), "tables=goods")
-	copyURL := w.servers.Server.URLWithLogin(w.shop.Database, programtest.Password, name)
-	clustertest.Exec(t, copyURL, "SET default_transaction_read_only = off", "DELETE FROM django_migrations")
-
-	w.exec("DELETE FROM goods")
-	plan, _ := w.carryOut("restore rows " + name + " shop goods")
-
-	expectText(t, plan, "The copy has no migration history")
-	expectNoText(t, plan, "shop.0001")
 }
 
 func TestRealKnexMigratesAfterEachKindOfRestore(t *testing.T) {
