@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -29,7 +28,6 @@ type fakeStateDB struct {
 	mu                sync.Mutex // for the fields below
 	registeredAt      map[string]time.Time
 	lastHandled       map[string]time.Time
-	olderMarks        map[string]time.Time
 	alarms            alarm.State
 	supplements       map[approval.RequestID][]byte // supplements of the cards
 	messageKeys       map[string]bool               // keys of the messages
@@ -138,27 +136,6 @@ func (f *fakeStateDB) FindLastNoticeKey(_ context.Context, prefix string) (newes
 
 func (f *fakeStateDB) FindMessage(_ context.Context, key string) (statedb.Message, error) {
 	return statedb.Message{Key: key, Recipient: "C0ORDERS"}, nil
-}
-
-func (f *fakeStateDB) ReadOlderMarks(context.Context, ...string) (map[string]time.Time, error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return maps.Clone(f.olderMarks), nil
-}
-
-func (f *fakeStateDB) AdvanceOlderMark(_ context.Context, key string, to time.Time) error {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if last, exists := f.olderMarks[key]; exists && to.After(last) {
-		f.olderMarks[key] = to
-	}
-	return nil
-}
-
-func (f *fakeStateDB) UpdateOlderDigest(_ context.Context, key, _ string) (time.Time, error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.olderMarks[key], nil
 }
 
 func (f *fakeStateDB) AddSamples(_ context.Context, samples []trend.Reading) error {

@@ -62,17 +62,9 @@ type seenFiles struct {
 func (a announcementOfMerges) recordFiles(ctx context.Context) (since time.Time, _ error) {
 	m := a.merged
 	digest := digestValues(m.FolderDigest, m.WaitReason, m.ReleaseIsLive)
-	olderSince, err := a.state.UpdateOlderDigest(ctx, a.formatKey("files"), digest)
-	if err != nil {
-		return since, err
-	}
-
-	err = mergedFiles.Update(ctx, a.state, m.Target.Database, func(seen *seenFiles, now time.Time) {
+	err := mergedFiles.Update(ctx, a.state, m.Target.Database, func(seen *seenFiles, now time.Time) {
 		if seen.Digest != digest {
 			*seen = seenFiles{Digest: digest, Since: now}
-		}
-		if !olderSince.IsZero() { // all versions must derive the same keys of messages
-			seen.Since = olderSince
 		}
 		since = seen.Since
 	})

@@ -83,23 +83,8 @@ type computeRecord struct {
 	UseSeenAt time.Time // when a status last showed the application at work
 }
 
-// Older versions store the same times under these prefixes and the host.
-const (
-	olderCheckPrefix = "compute "
-	olderUsePrefix   = "use of "
-)
-
 func recordCheckIfAllowed(ctx context.Context, state StateDB, activity neon.Activity) (isAllowed bool, _ error) {
-	host := activity.Host
-	marks, err := state.ReadOlderMarks(ctx, olderCheckPrefix+host, olderUsePrefix+host)
-	if err != nil {
-		return false, err
-	}
-
-	var checkedAt time.Time
-	err = computes.Update(ctx, state, host, func(last *computeRecord, now time.Time) {
-		last.CheckedAt = findLater(last.CheckedAt, marks[olderCheckPrefix+host])
-		last.UseSeenAt = findLater(last.UseSeenAt, marks[olderUsePrefix+host])
+	err := computes.Update(ctx, state, activity.Host, func(last *computeRecord, now time.Time) {
 		if last.CheckedAt.IsZero() { // dbbot checks an active compute when it first learns of it
 			*last = computeRecord{CheckedAt: now, UseSeenAt: now}
 		}
@@ -108,21 +93,8 @@ func recordCheckIfAllowed(ctx context.Context, state StateDB, activity neon.Acti
 		if isAllowed {
 			last.CheckedAt = now
 		}
-		checkedAt = last.CheckedAt
 	})
-	if err != nil || !isAllowed {
-		return false, err
-	}
-
-	err = state.AdvanceOlderMark(ctx, olderCheckPrefix+host, checkedAt)
-	return err == nil, err
-}
-
-func findLater(a, b time.Time) time.Time {
-	if b.After(a) {
-		return b
-	}
-	return a
+	return err == nil && isAllowed, err
 }
 
 // recordSeenUse lets the checks of a database that suspends when idle continue while they see its application at work.
@@ -135,16 +107,11 @@ func recordSeenUse(ctx context.Context, state StateDB, databases []Database, sta
 		}
 
 		compute := databases[i].compute
-		var seenAt time.Time
 		err := computes.Update(ctx, state, compute.Host, func(last *computeRecord, now time.Time) {
 			if compute.IsSeenInUse(time.Duration(*unusedFor), now) {
 				last.UseSeenAt = now
-				seenAt = now
 			}
 		})
-		if err == nil && !seenAt.IsZero() {
-			err = state.AdvanceOlderMark(ctx, olderUsePrefix+compute.Host, seenAt)
-		}
 		if err != nil {
 			return err
 		}

@@ -177,21 +177,3 @@ func TestChecksAtNeonEndWhenTheyNoLongerSeeTheApplication(t *testing.T) {
 		}
 	}
 }
-
-func TestVersionsDoNotTakeEachOthersChecksForUse(t *testing.T) {
-	n, compute := newComputeFixture(t)
-	n.now = n.now.Add(10 * minute)
-	n.olderMarks = map[string]time.Time{"compute ep-1": n.now}
-
-	compute.activity.LastActiveAt = n.now.Add(time.Second)
-	n.advanceAndTick(t, minute)
-	if len(n.samples) != 0 {
-		t.Errorf("read %d databases after the check of an older version, want none", len(n.samples))
-	}
-
-	compute.activity.LastActiveAt = n.now
-	n.advanceAndTick(t, minute)
-	if got := n.olderMarks["compute ep-1"]; !got.Equal(n.now) {
-		t.Errorf("the older version sees the last check at %s, want %s", got, n.now)
-	}
-}

@@ -207,7 +207,7 @@ func (a appCheck) announceDeploymentHeldByRollback(ctx context.Context) error {
 	}
 
 	if key != "" && changedAt.After(last.AnnouncedUntil) {
-		if err := a.postAboutHold(ctx, key, hold.View, changedAt); err != nil {
+		if err := a.postNotice(ctx, key, hold.View, audit.DeploymentWaiting); err != nil {
 			return err
 		}
 		last.AnnouncedUntil = changedAt
@@ -215,19 +215,6 @@ func (a appCheck) announceDeploymentHeldByRollback(ctx context.Context) error {
 	last.IsChecked = true
 	last.IsActive = hold.Active
 	return nil
-}
-
-// postAboutHold does nothing if an older version has announced the change.
-func (a appCheck) postAboutHold(ctx context.Context, key string, view answer.View, changedAt time.Time) error {
-	marks, err := a.state.ReadOlderMarks(ctx, a.formatHoldKey())
-	if err != nil || !changedAt.After(marks[a.formatHoldKey()]) {
-		return err
-	}
-
-	if err := a.postNotice(ctx, key, view, audit.DeploymentWaiting); err != nil {
-		return err
-	}
-	return a.state.AdvanceOlderMark(ctx, a.formatHoldKey(), changedAt)
 }
 
 func (a appCheck) formatHoldKey() string { return "waiting " + a.app.Name }

@@ -84,9 +84,6 @@ type StateDB interface {
 	ListAuditEntries(ctx context.Context, f audit.Filter) ([]audit.Entry, error)
 	CountPostponedMessages(ctx context.Context) (int, error)
 	IsDeliveryStalled(ctx context.Context, minDelay time.Duration) (bool, error)
-	ReadOlderMarks(ctx context.Context, keys ...string) (map[string]time.Time, error)
-	AdvanceOlderMark(ctx context.Context, key string, to time.Time) error
-	UpdateOlderDigest(ctx context.Context, key, digest string) (since time.Time, err error)
 	FindCard(ctx context.Context, id approval.RequestID) (statedb.Message, error)
 	SupplementCard(ctx context.Context, card statedb.Message, body []byte, replies ...statedb.Message) error
 	AddSamples(ctx context.Context, samples []trend.Reading) error
