@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/statedb"
 )
@@ -36,7 +37,7 @@ func newEndedRequestFixture(t *testing.T, state approval.State) *changeFixture {
 
 // If existing rows prevented the change, the question before a retry says that they must be corrected first.
 func TestRetryConfirmationWarnsOfConflictingRows(t *testing.T) {
-	outcome, _ := json.Marshal(answer.View{Parts: []answer.Part{{Code: &answer.Code{Title: "Query to find conflicting rows", Text: "SELECT 1;"}}}})
+	outcome, _ := json.Marshal(answer.View{Buttons: []answer.Button{requests.ConflictingRowsRetryButton}})
 	buttons := requests.EndedRequestButtons(approval.Request{State: approval.Failed, Command: "migrate up", OutcomeView: outcome})
 	if ask := buttons[0].Confirm; buttons[0].Name != answer.Retry || !strings.HasPrefix(ask.Text, "It fails again until the conflicting rows are corrected") {
 		t.Errorf("button = %+v, confirmation = %+v, want Retry with a warning about conflicting rows", buttons[0], ask)
@@ -120,18 +121,20 @@ func TestOutcomeMessagesHaveNoChoiceButtons(t *testing.T) {
 }
 
 // A message that dbbot sends by itself may have a button that requests a Change. That counts as if the person who presses had typed it.
-func TestLegacyCallButtonRequestsTheChangeInItsName(t *testing.T) {
+func TestCallButtonRequestsItsChange(t *testing.T) {
 	w := newChangeFixture(t)
 	at := chat.Location{Team: testTeam, Channel: "C0ORDERS", MessageTimestamp: "17.1"}
-	expectEqual(t, "ana presses", w.pressButtonAt("U0ANA", "up orders", legacyCallToken, at), "")
+	tokenOf := func(line string) string { return callTokenPrefix + ops.CommandCall{LegacyLine: line}.String() }
+	expectEqual(t, "ana presses", w.pressButtonAt("U0ANA", "Migrate", tokenOf("up orders"), at), "")
 	q, err := w.state.FindRequest(t.Context(), 1)
 	if err != nil || q.Requester != personID("U0ANA") || q.State != approval.Pending || command.FormatRequestCall(q) != "up orders" {
 		t.Errorf("request = %+v, %v, want ana's pending up orders", q, err)
 	}
-	if got := w.pressButtonAt("U0GUS", "up orders", legacyCallToken, at); !strings.Contains(got, "You are a guest in this workspace") {
+	got := w.pressButtonAt("U0GUS", "Migrate", tokenOf("up orders"), at)
+	if !strings.Contains(got, "You are a guest in this workspace") {
 		t.Errorf("reply to a guest = %s, want a refusal of guests", got)
 	}
-	if got := w.pressButtonAt("U0ANA", "status orders", legacyCallToken, at); got != "handled after the ack" {
+	if got := w.pressButtonAt("U0ANA", "Status", tokenOf("status orders"), at); got != "handled after the ack" {
 		t.Errorf("result for a question = %s, want that it is handled after the ack", got)
 	}
 }

@@ -296,7 +296,7 @@ func TestApproveFirstShowsSQLThatTheCardTruncates(t *testing.T) {
 	expectEqual(t, "the form is sent", w.submitForm("U0LEE", "")+w.describeState(1), "approved")
 
 	w = requested()
-	w.pressCardButton("U0MIA", "whole plan", 1)
+	w.pressCardButton("U0MIA", answer.WholePlan, 1)
 	expectEqual(t, "lee still has not", w.pressCardButton("U0LEE", "approve", 1)+w.describeState(1), "pending")
 	expectEqual(t, "mia has", w.pressCardButton("U0MIA", "approve", 1)+w.describeState(1), "approved")
 }

@@ -46,25 +46,18 @@ type OfferStore interface {
 
 // FindOpenOffer returns the zero Offer if the database has none.
 func FindOpenOffer(ctx context.Context, store OfferStore, database string) (Offer, error) {
-	prefix := OfferKeyPrefix + database + " "
-	key, err := store.FindLastNoticeKey(ctx, prefix)
+	key, err := store.FindLastNoticeKey(ctx, OfferKeyPrefix+database+" ")
 	if err != nil || key == "" {
 		return Offer{}, err
 	}
 
 	message, err := store.FindMessage(ctx, key)
 	var body MessageBody
-	switch {
-	case err != nil, json.Unmarshal(message.Body, &body) != nil:
-	case body.Offer != nil && body.Offer.Version > OfferVersion: // dbbot leaves it as it is, and posts its own
-	case body.Offer != nil:
-		body.Offer.Message = message
-		return *body.Offer, nil
-	case len(body.View.Buttons) > 0: // earlier versions have the database's version in the key
-		version := strings.TrimSuffix(strings.TrimPrefix(key, prefix), " released")
-		return Offer{Message: message, DatabaseVersion: version}, nil
+	if err != nil || json.Unmarshal(message.Body, &body) != nil || body.Offer == nil {
+		return Offer{}, err
 	}
-	return Offer{}, err
+	body.Offer.Message = message
+	return *body.Offer, nil
 }
 
 // findPressedOffer returns the key of the offer whose button has made this request, or "".

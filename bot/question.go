@@ -243,8 +243,6 @@ const (
 	// callTokenPrefix begins the token of a button that calls a command. The call itself follows as JSON, so that the button works as long
 	// as its message exists and needs no other service. If the call is too long for a token, the key of a stored call follows.
 	callTokenPrefix = "ask-"
-	// legacyCallToken is the token of such buttons in messages of earlier versions. There, the button's name is the command line.
-	legacyCallToken = callTokenPrefix + "its-name"
 	// maxCallTokenBytes is below Slack's limit of 2,000 characters.
 	maxCallTokenBytes = 1900
 )
@@ -260,13 +258,10 @@ func AddCallTokens(buttons []answer.Button) {
 
 // hasCall reports whether the token itself contains the call.
 func (c Click) hasCall() bool {
-	return c.Token == legacyCallToken || strings.HasPrefix(c.Token, callTokenPrefix+"{")
+	return strings.HasPrefix(c.Token, callTokenPrefix+"{")
 }
 
 func (c Click) parseCall() ops.CommandCall {
-	if c.Token == legacyCallToken {
-		return ops.CommandCall{LegacyLine: c.Button}
-	}
 	return ops.ParseCommandCall(strings.TrimPrefix(c.Token, callTokenPrefix))
 }
 

@@ -1,10 +1,10 @@
 package commands_test
 
 import (
-	"encoding/json"
 	"testing"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/requests"
 	. "github.com/dbbot/dbbot/commands/wiredtest"
@@ -12,38 +12,15 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 )
 
-// Requests, outcomes and buttons from commits af5ca2d and f094a0b9 contain a line instead of a call. They must work until they end.
-func TestCallsStoredByEarlierVersionsStillBindToCommands(t *testing.T) {
-	c := AllCommands(Tools{Targets: ShopTargets})
-	var button answer.Button
-	err := json.Unmarshal([]byte(`{"Name":"Undo","Style":"","Confirm":null,"Words":"restore undo orders shop_old_20261101_090000"}`), &button)
-	if err != nil {
-		t.Fatal(err)
+func TestLineOfAnEarlierVersionIsShownButNotRun(t *testing.T) {
+	failed := approval.Request{State: approval.Failed, Command: "migrate up", EncodedCall: "migrate up orders"}
+	if got := command.FormatRequestCall(failed); got != failed.EncodedCall {
+		t.Errorf("got %q, want the stored line", got)
 	}
-	for _, tt := range []struct {
-		old  ops.CommandCall
-		want string
-	}{
-		{button.Call, `{"command":"restore undo","args":{"database":"orders","name":"shop_old_20261101_090000"}}`},
-		{
-			ops.ParseCommandCall("terminate 4242 orders started=2026-11-22T08:00:00.123456Z since=2026-11-22T11:00:00.123456Z"),
-			`{"command":"terminate","args":{"database":"orders","pid":4242,"since":"2026-11-22T11:00:00.123456Z","started":"2026-11-22T08:00:00.123456Z"}}`,
-		},
-		{ops.ParseCommandCall("migrate up 1 orders"), `{"command":"migrate up","args":{"database":"orders","n":1}}`},
-		{ops.ParseCommandCall("deploy rollback to 1f0c3ab web"), ""}, // no application is configured here
-	} {
-		bound, err := c.Bind(tt.old)
-		if got := bound.Call.String(); err == nil && got != tt.want || (err != nil) != (tt.want == "") {
-			t.Errorf("%s: got %s, %v, want %s", tt.old.LegacyLine, got, err, tt.want)
-		}
-		again, err := c.Bind(ops.ParseCommandCall(tt.want))
-		if got := again.Call.String(); tt.want != "" && (err != nil || got != tt.want) {
-			t.Errorf("%s binds to %s, %v, want the same call", tt.want, got, err)
-		}
-	}
-	failed := approval.Request{State: approval.Failed, Command: "migrate up", EncodedCall: "migrate up orders", Reason: "fixes ERROR: no column"}
-	if retry, err := c.Bind(requests.FindButtonCall(failed, answer.Retry)); err != nil || retry.Path != "migrate up" || retry.Call.Reason != failed.Reason {
-		t.Errorf("retry = %+v, %v, want migrate up with the original reason", retry.Call, err)
+
+	_, err := AllCommands(Tools{Targets: ShopTargets}).Bind(requests.FindButtonCall(failed, answer.Retry))
+	if want := "An older version of dbbot made this button."; err == nil || err.Error() != want {
+		t.Errorf("got %v, want %q", err, want)
 	}
 }
 

@@ -215,10 +215,9 @@ func (c *Client) LocateMessage(
 	)
 }
 
-// hasKey reports whether the metadata has this key. Earlier versions stored the key itself instead of its hash.
+// hasKey reports whether the metadata has this key.
 func hasKey(metadata slackgo.SlackMetadata, key string) bool {
-	storedKey := metadata.EventPayload[metadataKeyField]
-	return metadata.EventType == metadataEventType && (storedKey == hashKey(key) || storedKey == key)
+	return metadata.EventType == metadataEventType && metadata.EventPayload[metadataKeyField] == hashKey(key)
 }
 
 // classifyFindError is classifyError for a search. A retry does not help if a scope is missing, so such an error becomes

@@ -1,7 +1,6 @@
 package answer
 
 import (
-	"encoding/json"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
@@ -185,20 +184,6 @@ type Button struct {
 	Call    ops.CommandCall `json:",omitzero"`     // the command that the press runs, as if the person had typed it
 	Token   string          `json:",omitempty"`    // set by the bot; empty if the button has the token of its message
 	Reason  string          `json:"Why,omitempty"` // why the button helps, shown next to it if there is room
-}
-
-// UnmarshalJSON also reads buttons of old versions, which stored a typed line in Words.
-func (b *Button) UnmarshalJSON(data []byte) error {
-	type plain Button
-	stored := struct {
-		*plain
-		Words string
-	}{plain: (*plain)(b)}
-	err := json.Unmarshal(data, &stored)
-	if stored.Words != "" {
-		b.Call = ops.CommandCall{LegacyLine: stored.Words}
-	}
-	return err
 }
 
 type ButtonStyle string

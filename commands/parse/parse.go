@@ -129,13 +129,13 @@ func (c CommandSet) replaceSpelling(words []Word) []Word {
 	return words
 }
 
-// Bind finds the command of a call and binds the arguments. It parses text only if an earlier version of dbbot stored the call as a
-// line.
+// Bind finds the command of a call and binds the arguments.
 func (c CommandSet) Bind(call ops.CommandCall) (command.BoundCall, error) {
 	if call.LegacyLine != "" {
-		bound, err := c.ParseLine(call.LegacyLine)
-		bound.Call.Reason = cmp.Or(call.Reason, bound.Call.Reason)
-		return bound, err
+		return command.BoundCall{}, &ops.Error{
+			Message: "An older version of dbbot made this button.",
+			Hint:    "Type the command again.",
+		}
 	}
 	return c.bindCall(call)
 }

@@ -134,9 +134,6 @@ var ConflictingRowsRetryButton = answer.Button{
 	Name: answer.Retry, Reason: "It fails again until the conflicting rows are corrected.",
 }
 
-// storedConflictingRowsTitle marks the same failure in outcomes that older versions stored.
-const storedConflictingRowsTitle = "Query to find conflicting rows"
-
 func (s storedViews) retryWarning() string {
 	if s.request.State == approval.Interrupted {
 		return "It is not known whether this ran, so check the database first."
@@ -146,11 +143,6 @@ func (s storedViews) retryWarning() string {
 		if button.Name == answer.Retry {
 			return button.Reason
 		}
-	}
-
-	isRowQuery := func(p answer.Part) bool { return p.Code != nil && p.Code.Title == storedConflictingRowsTitle }
-	if s.outcome.Short == nil && slices.ContainsFunc(s.outcome.Parts, isRowQuery) {
-		return ConflictingRowsRetryButton.Reason
 	}
 	return ""
 }
@@ -174,17 +166,13 @@ func nextQuestionButtons(r approval.Request) []answer.Button {
 	return []answer.Button{question.Button(r.Target)}
 }
 
-// formerButtonNames maps the names of buttons in messages that earlier versions posted to the present names.
-var formerButtonNames = map[string]string{"ask again": answer.AskAgain, "whole plan": answer.WholePlan}
-
 // IsPlanButton reports whether a button shows the details of a request.
 func IsPlanButton(name string) bool {
-	return strings.EqualFold(cmp.Or(formerButtonNames[strings.ToLower(name)], name), answer.WholePlan)
+	return strings.EqualFold(name, answer.WholePlan)
 }
 
 // FindButtonCall returns the command behind a button of a request's card, or a zero CommandCall if the card has no such button.
 func FindButtonCall(r approval.Request, button string) ops.CommandCall {
-	button = cmp.Or(formerButtonNames[strings.ToLower(button)], button)
 	retryName := findRetryButtonName(r)
 	switch {
 	case retryName != "" && strings.EqualFold(button, retryName):

@@ -17,17 +17,16 @@ import (
 
 // RestorePlan is what people approve: which backup is restored, on which server, under which name.
 type RestorePlan struct {
-	Alias          string    `json:"alias"` // the database's name in the configuration
-	Location       string    `json:"location"`
-	ID             backup.ID `json:"id"`
-	ArchiveSum     string    `json:"sum"`
-	ReplacesLive   bool      `json:"over"`
-	SystemID       string    `json:"system"` // of the destination server
-	DatabaseName   string    `json:"name"`
-	ServerVersion  string    `json:"version"`
-	RestoreProgram string    `json:"client,omitempty"` // only in old plans, when a restore needed PostgreSQL's programs
-	NewRoles       []string  `json:"roles"`            // roles that the restore creates
-	Owner          string    `json:"owner"`            // of all objects; empty if they keep their owners
+	Alias         string    `json:"alias"` // the database's name in the configuration
+	Location      string    `json:"location"`
+	ID            backup.ID `json:"id"`
+	ArchiveSum    string    `json:"sum"`
+	ReplacesLive  bool      `json:"over"`
+	SystemID      string    `json:"system"` // of the destination server
+	DatabaseName  string    `json:"name"`
+	ServerVersion string    `json:"version"`
+	NewRoles      []string  `json:"roles"` // roles that the restore creates
+	Owner         string    `json:"owner"` // of all objects; empty if they keep their owners
 
 	ReplacesSchemaInPlace bool     `json:"in_place,omitempty"` // at Supabase; older plans there replaced only rows
 	Tables                []string `json:"tables,omitempty"`   // of a copy, as typed
@@ -39,10 +38,8 @@ type RestorePlan struct {
 	Deletions []approval.RequestID `json:"deletions,omitempty"` // the requests whose deleted rows return
 }
 
-// approvalCovers reports whether the new plan is the same. It ignores RestoreProgram, which only old plans have.
-// The new plan may remove fewer accounts, and undo no migration.
+// approvalCovers reports whether the new plan is the same. It may remove fewer accounts, and undo no migration.
 func (r RestorePlan) approvalCovers(newPlan RestorePlan) bool {
-	r.RestoreProgram = ""
 	r.RemovedUsers = min(r.RemovedUsers, newPlan.RemovedUsers)
 	if len(newPlan.UndoneMigrations) == 0 {
 		r.UndoneMigrations = newPlan.UndoneMigrations

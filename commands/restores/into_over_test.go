@@ -2,7 +2,6 @@ package restores_test
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -115,21 +114,6 @@ func restoreTools(s service.StoreContents) (*fakeRestores, restores.Tools) {
 	}
 	tools.Restores = r
 	return r, tools
-}
-
-// An approved plan still runs after an upgrade. Older plans named the program that restores.
-func TestRestorePlanApprovedBeforeDbbotUpgradeStaysApproved(t *testing.T) {
-	_, tools := restoreTools(NightlyBackups())
-	change := ParseChange(t, tools, "restore latest over orders")
-	planned, err := change.Plan(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	older := json.RawMessage(strings.Replace(string(planned.Plan), `"roles"`, `"client":"pg_restore (PostgreSQL) 15.18","roles"`, 1))
-	other := json.RawMessage(strings.Replace(string(older), `"7291"`, `"7292"`, 1))
-	if !change.ApprovalCovers(older, planned.Plan) || change.ApprovalCovers(other, planned.Plan) {
-		t.Errorf("approved %s\nplanned %s\nwant the approval to cover the plan on the same server only", older, planned.Plan)
-	}
 }
 
 // A person who names a moment gets the backup from before it, and a note if the provider can return to this exact moment.

@@ -158,23 +158,6 @@ func TestPendingCardNamesPresentLeadsAfterNewSettings(t *testing.T) {
 	c.PlaySteps("bot to everyone, finally: ✋ … @U0BEN or @U0MIA, …")
 }
 
-func TestOfferOfEarlierVersionBecomesCard(t *testing.T) {
-	t.Parallel()
-	c := startMergeConversation(t, 2, "")
-	c.PlaySteps("the file 000004_regions.up.sql: CREATE TABLE regions (id int);", `ana merges "Regions"`)
-
-	body, err := os.ReadFile("testdata/merges/earlier_offer.json")
-	testkit.FailOnError(t, err)
-	_, err = clustertest.Connect(t, c.World.State).Exec(t.Context(), `WITH m AS (
-		INSERT INTO dbbot.messages (key, request, kind, recipient, thread, body)
-		VALUES ('merged shop 3', 0, 'notice', 'C0ORDERS', '', $1) RETURNING id) SELECT pg_notify('dbbot_work', 'deliver ' || id) FROM m`, body)
-	testkit.FailOnError(t, err)
-
-	c.PlaySteps("bot to everyone: 🟢 Merged: …", "ana clicks Request it",
-		"bot to everyone, again: ✋ Create table regions …",
-		"lee clicks Approve", "bot to everyone, finally: ✅ Created table regions …")
-}
-
 // After the request, one older and one newer file appear. Then the older one changes under its own request.
 func TestRequestRunsOnlyItsFilesWithEachTool(t *testing.T) {
 	t.Parallel()
