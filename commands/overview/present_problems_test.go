@@ -222,16 +222,8 @@ func TestOnlyProblemsOfSleepingDatabaseComeFromRecords(t *testing.T) {
 	}
 }
 
-func TestAbbreviationIsNoGuessAndOnlySentencesAreRefusedGuesses(t *testing.T) {
+func TestOnlySentencesAreRefusedGuesses(t *testing.T) {
 	all := AllCommands(Tools{Targets: ShopTargets})
-	for line, path := range map[string]string{
-		"con": "connections", "vac": "vacuum", "loc orders": "locks", "ext": "extensions", "conn": "connections", "ind": "indexes",
-	} {
-		if call, err := all.ParseLine(line); call.Path != path || call.Call.IsComplaint || call.Call.IsGuessed {
-			t.Errorf("%s: got %s, %v; want plain %s", line, call.Call, err, path)
-		}
-	}
-
 	for line, want := range map[string]bool{
 		"the app froze after the migration": true, "migrate status": false, "status ordrs": false, "thanks a lot": false,
 		"did my migration run": true, "did the last migration run": true, "did we run the migrations": true, "was the migration run": true,

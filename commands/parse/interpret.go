@@ -19,12 +19,6 @@ func (c CommandSet) interpretWords(words []Word) (command.BoundCall, error) {
 // interpretMatches is interpretWords for a caller that has the matches of the words. All steps share them, so no step
 // may change them.
 func (c CommandSet) interpretMatches(words []Word, matches []phraseMatch) (command.BoundCall, error) {
-	if len(matches) == 0 {
-		if expanded, isExpanded := c.expandAbbreviation(words); isExpanded {
-			words, matches = expanded, c.findMatches(expanded)
-		}
-	}
-
 	if err := refuseRequestAsSession(words, matches); err != nil {
 		return command.BoundCall{}, err
 	}
