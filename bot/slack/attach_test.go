@@ -150,7 +150,8 @@ func TestLocateMessageIgnoresOtherUsersMessages(t *testing.T) {
 	t.Parallel()
 	r := newScriptedClient(t, nil)
 	message := func(user string) string {
-		return `{"ok":true,"messages":[{"user":"` + user + `","ts":"1.1","metadata":{"event_type":"dbbot","event_payload":{"key":"1:card"}}}]}`
+		return `{"ok":true,"messages":[{"user":"` + user + `","ts":"1.1",
+			"metadata":{"event_type":"dbbot","event_payload":{"key":"` + hashKey("1:card") + `"}}}]}`
 	}
 	for user, want := range map[string]bool{"U0DBBOT": true, "U0EVE": false} {
 		r.setResponse("conversations.history", respondWith(200, message(user)))

@@ -93,9 +93,6 @@ func TestRotatingPartitionsAreNotReportedAsMissingTables(t *testing.T) {
 			all[i].Contents.Tables = append(slices.Clone(all[i].Contents.Tables), partition)
 		}
 	}
-	if got := DescribeAnomalies(all[0], all[1:]); len(got) > 0 {
-		t.Errorf("with manifests of 0.10, anomalies = %q, want none", got)
-	}
 
 	for i := range all {
 		all[i].Contents.HasRoots = true

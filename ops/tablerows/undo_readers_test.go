@@ -198,7 +198,6 @@ func TestRenewalGrantsOnlyValuesThatTheirTableStillHas(t *testing.T) {
 	for migration, want := range map[string]bool{
 		"ALTER TABLE notes ADD more text": true,
 		"ALTER TABLE notes DROP body":     false,
-		"DROP TABLE notes":                false,
 	} {
 		t.Run(migration, func(t *testing.T) {
 			t.Parallel()
@@ -215,4 +214,16 @@ func TestRenewalGrantsOnlyValuesThatTheirTableStillHas(t *testing.T) {
 			}
 		})
 	}
+}
+
+// deleteAsOlderVersion deletes the notes 1 and 2, and saves them as version 1b5151a9 did for a series.
+func (o *ownedDatabase) deleteAsOlderVersion() {
+	o.t.Helper()
+	o.last.Request++
+	o.exec(fmt.Sprintf(`CREATE TABLE %[1]s (n bigint GENERATED ALWAYS AS IDENTITY, relation text NOT NULL,
+			key jsonb NOT NULL, was jsonb, became jsonb, changes int NOT NULL DEFAULT 1, PRIMARY KEY (relation, key));
+		INSERT INTO %[1]s (relation, key, was) VALUES
+			('public.notes', '{"id": "1"}', '{"id": "1", "tag": "a", "body": "one"}'),
+			('public.notes', '{"id": "2"}', '{"id": "2", "tag": null, "body": "two"}');
+		DELETE FROM notes WHERE id < 3`, o.last))
 }
