@@ -8,35 +8,15 @@ import (
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 )
 
-// ParseView parses a stored view. It returns false if there is none. Older versions stored times as words, which become
-// moments here.
+// ParseView parses a stored view. It returns false if there is none.
 func ParseView(data []byte) (v View, ok bool) {
 	ok = len(data) > 0 && json.Unmarshal(data, &v) == nil
-	v.markStoredTimes()
 	return v, ok
 }
 
 // StoredText returns a sentence that dbbot has stored as a string, such as the reason of a request's state or the problem
 // of an alarm. Its times become moments again.
 func StoredText(sentence string) Text { return markUTCTimestamps(Textf("%s", sentence)) }
-
-// markStoredTimes changes the sentences of a view. Tables and code stay as they are, because they can have values of rows.
-func (v *View) markStoredTimes() {
-	markAll := func(lines []Text) {
-		for i, line := range lines {
-			lines[i] = markUTCTimestamps(line)
-		}
-	}
-
-	v.Lead = markUTCTimestamps(v.Lead)
-	markAll(v.Notes)
-	for _, part := range v.Parts {
-		if section := part.Section; section != nil {
-			section.Summary = markUTCTimestamps(section.Summary)
-			markAll(section.Lines)
-		}
-	}
-}
 
 // utcTimestamp matches a time inside a text: "2026-11-22 21:28:03 UTC".
 var utcTimestamp = lazyregexp.New(`\b\d{4}-\d\d-\d\d \d\d:\d\d(:\d\d)? UTC\b`)

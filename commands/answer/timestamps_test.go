@@ -15,14 +15,3 @@ func TestMarkUTCTimestampsMarksOnlyValidTimes(t *testing.T) {
 		t.Errorf("got %+v, want one moment", only)
 	}
 }
-
-func TestStoredViewOfOlderVersionGetsMoments(t *testing.T) {
-	view, ok := ParseView([]byte(`{"Parts": [{"Section": {"Lines": [[{"Text": "Due 2026-11-22 21:28 UTC."}]]}}]}`))
-	if !ok {
-		t.Fatal("the view was not parsed, want a view")
-	}
-
-	if got := view.Parts[0].Section.Lines[0]; len(got) != 3 || got[1].Kind != Moment {
-		t.Errorf("got %+v, want words, a moment and the full stop", got)
-	}
-}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/dbbot/dbbot/commands/backups"
 	. "github.com/dbbot/dbbot/commands/commandtest"
-	"github.com/dbbot/dbbot/commands/requests/requesttest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/testkit"
@@ -38,7 +37,9 @@ func TestFailedBackupAnnouncesExactlyTheRetriesThatFollow(t *testing.T) {
 		view, _ := change.Run(t.Context(), r, planned.Plan, func(string, int64, int64) {})
 		r.State, r.EndedAt = approval.Failed, BackupsReadAt
 		r.Result = &view.Result
-		requesttest.ExpectResult(t, view, ops.RequestResult{IsRetried: tt.wantDelay > 0})
+		if want := (ops.RequestResult{IsRetried: tt.wantDelay > 0}); view.Result != want {
+			t.Errorf("result = %+v, want %+v", view.Result, want)
+		}
 
 		attempt, due := backups.FindRetry(r)
 		text := view.Short.FormatText()

@@ -13,7 +13,6 @@ import (
 
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
-	"github.com/dbbot/dbbot/commands/requests/requesttest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
@@ -120,7 +119,9 @@ func TestFailedMigrateUpReportsStatementAndError(t *testing.T) {
 	if !errors.Is(err, ops.ErrOutcomeUnclear) || err.Error() != "0005_index.up.sql, line 1: could not." {
 		t.Errorf("error = %v, want the step's ErrOutcomeUnclear", err)
 	}
-	requesttest.ExpectResult(t, view, ops.RequestResult{FinishedSteps: 1})
+	if want := (ops.RequestResult{FinishedSteps: 1}); view.Result != want {
+		t.Errorf("result = %+v, want %+v", view.Result, want)
+	}
 	ExpectGolden(t, "migrate_up_failed.golden", view.FormatText()+"\n")
 
 	s.Report = apply.Report{Failure: &apply.Failure{Name: "0004_note", Code: "55P03", Message: "Session 4242 of ana has the lock.", Hint: "Try again later.", NothingRemains: true}}

@@ -193,12 +193,10 @@ func TestProblemAfterSuccessColoursTitle(t *testing.T) {
 	}
 }
 
-func TestCommitIsFoundInNewAndOlderPlans(t *testing.T) {
+func TestCommitIsFoundInPlansThatHaveOne(t *testing.T) {
 	for stored, want := range map[string]string{
-		`{"Short": {}, "Commit": {"Kind": "literal", "Text": "9115cc1"}}`:                                  "9115cc1",
-		`{"Lead": [{"Text": "1 migration."}, {"Text": " From "}, {"Kind": "literal", "Text": "9115cc1"}]}`: "9115cc1",
-		`{"Short": {}, "Lead": [{"Text": " From "}, {"Text": "the beginning"}]}`:                           "",
-		`{"Lead": [{"Text": " From "}]}`:                                                                   "",
+		`{"Commit": {"Kind": "literal", "Text": "9115cc1"}}`: "9115cc1",
+		`{"Lead": [{"Text": "1 migration."}]}`:               "",
 	} {
 		commit, isFound := requests.FindPlanCommit(approval.Request{PlanView: []byte(stored)})
 		if commit.Text != want || isFound != (want != "") {

@@ -63,21 +63,10 @@ func (s storedViews) shortOutcome() answer.View {
 	return answer.View{Severity: s.outcome.Severity, Lead: s.outcome.Lead}
 }
 
-// storedCommitPrefix stands before the commit in the lead of a plan that an older version stored.
-const storedCommitPrefix = " From "
-
 // FindPlanCommit returns the commit that the files of a request's plan come from.
 func FindPlanCommit(r approval.Request) (commit answer.Span, isFound bool) {
 	plan, _ := answer.ParseView(r.PlanView)
-	if plan.Short != nil {
-		return plan.Commit, plan.Commit.Text != ""
-	}
-
-	i := slices.Index(plan.Lead, answer.Span{Text: storedCommitPrefix})
-	if i < 0 || i+1 == len(plan.Lead) {
-		return answer.Span{}, false
-	}
-	return plan.Lead[i+1], true
+	return plan.Commit, plan.Commit.Text != ""
 }
 
 // ListPlanBuildWarnings returns the warnings about builds at the time of a request.

@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/testkit"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 func TestResultIsStoredWithItsVersionAndOtherVersionsAreIgnored(t *testing.T) {
@@ -39,6 +40,46 @@ func TestResultIsStoredWithItsVersionAndOtherVersionsAreIgnored(t *testing.T) {
 
 		if got := mustFind(t, s, id).Result; !reflect.DeepEqual(got, want) {
 			t.Errorf("result of %q = %+v, want %+v", stored, got, want)
+		}
+	}
+}
+
+func TestUpgradeFindsResultsInTheViewsOfOlderRequests(t *testing.T) {
+	t.Parallel()
+	const (
+		finished = `{"Section": {"ID": "migration", "Verdict": "good"}}`
+		failed   = `{"Section": {"ID": "failed_migration", "Verdict": "bad"}}, {"Code": {"Text": "SELECT 1/0"}}`
+		retry    = `{"Section": {"ID": "next_attempt"}}`
+		undoRows = `{"Section": {"ID": "kept", "Buttons": [{"Name": "Undo", "Call": {"command": "undo"}}]}}`
+		undoSQL  = `{"Section": {"ID": "undo", "Buttons": [{"Name": "Undo", "Call": {"command": "run"}}]}}`
+	)
+	databaseURL := newStateDatabase(t)
+	s := openStore(t, databaseURL)
+
+	results := map[approval.RequestID]*ops.RequestResult{}
+	for parts, want := range map[string]*ops.RequestResult{
+		finished + "," + finished + "," + failed: {FinishedSteps: 2},
+
+		failed:     {},
+		retry:      {IsRetried: true},
+		undoRows:   {CanUndoRows: true},
+		undoSQL:    {},
+		"":         {},
+		"no JSON":  nil,
+		`"\u0000"`: nil,
+	} {
+		id := mustCreate(t, s, withoutApprovals).ID
+		const storeSQL = "UPDATE dbbot.requests SET outcome = $2 WHERE id = $1"
+		_, err := s.pool.Exec(t.Context(), storeSQL, id, []byte(`{"Parts": [`+parts+`]}`))
+		testkit.FailOnError(t, err)
+		results[id] = want
+	}
+
+	clustertest.Exec(t, databaseURL, "UPDATE dbbot.schema_migrations SET version = 11")
+	upgraded := openStore(t, databaseURL)
+	for id, want := range results {
+		if r := mustFind(t, upgraded, id); !reflect.DeepEqual(r.Result, want) {
+			t.Errorf("result of %s = %+v, want %+v", r.OutcomeView, r.Result, want)
 		}
 	}
 }
