@@ -12,6 +12,7 @@ metadata:
   labels: {app.kubernetes.io/name: dbbot}
 spec:
   replicas: 2
+  strategy: {type: Recreate}  # two versions cannot share the state
   selector: {matchLabels: {app.kubernetes.io/name: dbbot}}
   template:
     metadata: {labels: {app.kubernetes.io/name: dbbot}}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/dbbot/dbbot/bot/workspace"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -109,6 +110,19 @@ func (i *installation) writeFile(name, text string) {
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		i.t.Fatal(err)
 	}
+}
+
+func (i *installation) readConfig() string {
+	text, err := os.ReadFile(filepath.Join(i.dir, "dbbot.yml"))
+	testkit.FailOnError(i.t, err)
+	return string(text)
+}
+
+func (i *installation) waitForState(what, conditionSQL string) {
+	i.t.Helper()
+	clustertest.WaitUntil(i.t, what, func() bool {
+		return clustertest.QueryText(i.t, i.stateURL, "SELECT EXISTS (SELECT FROM "+conditionSQL+")::text") == "true"
+	})
 }
 
 func (i *installation) newCommand(program string, args ...string) *exec.Cmd {

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -22,61 +21,29 @@ func listReleases(t *testing.T) []string {
 	return releases
 }
 
-// forEachUpgradeAndDowngrade runs test in both directions. During an upgrade, instances of two versions run side by side,
-// and afterwards people may go back.
-func forEachUpgradeAndDowngrade(t *testing.T, test func(t *testing.T, first, second string)) {
-	t.Helper()
-	for _, release := range listReleases(t) {
-		t.Run("upgrade from "+filepath.Base(release), func(t *testing.T) { test(t, release, thisVersion) })
-		t.Run("downgrade to "+filepath.Base(release), func(t *testing.T) { test(t, thisVersion, release) })
+func TestBackupOfTheLastReleaseIsVerified(t *testing.T) {
+	t.Parallel()
+	release := lastRelease(t)
+	i := newInstallation(t)
+	i.run(release, "backup", "now", "shop")
+	i.run(thisVersion, "verify", "latest", "--store", i.store)
+}
+
+func TestRequestOfTheLastReleaseRunsAndThatReleaseThenRefusesTheState(t *testing.T) {
+	t.Parallel()
+	release := lastRelease(t)
+	i := newInstallation(t)
+	i.serve(release, i.requestMigration)
+	i.writeFile("export.jsonl", i.run(release, "audit", "export"))
+	i.serve(thisVersion, func() { i.approveMigration(thisVersion) })
+
+	i.run(thisVersion, "audit", "verify")
+	i.run(thisVersion, "audit", "verify", "--file", "export.jsonl")
+
+	output, err := i.newCommand(release, "serve").CombinedOutput()
+	if err == nil || !strings.Contains(string(output), "belongs to a newer version") {
+		t.Errorf("the release ended with %v:\n%s\nwant a refusal of the state", err, output)
 	}
-}
-
-func TestReleasesVerifyEachOthersBackups(t *testing.T) {
-	t.Parallel()
-	forEachUpgradeAndDowngrade(t, func(t *testing.T, first, second string) {
-		i := newInstallation(t)
-		programs := []string{first, second}
-		for _, writer := range programs {
-			i.run(writer, "backup", "now", "shop")
-			for _, reader := range programs {
-				i.run(reader, "verify", "latest", "--store", i.store)
-			}
-		}
-
-		for _, reader := range programs {
-			list := i.run(reader, "backup", "list", "--store", i.store)
-			if strings.Count(list, "by restoring it") < len(programs) {
-				t.Errorf("%s lists\n%s\nwant two restored backups", filepath.Base(reader), list)
-			}
-		}
-	})
-}
-
-// releasesWithOlderRequests refuse requests in today's format, as the upgrade page says.
-var releasesWithOlderRequests = []string{"f094a0b9", "1901fb58"}
-
-func TestReleasesRunEachOthersRequestsAndVerifyTheAuditLog(t *testing.T) {
-	t.Parallel()
-	forEachUpgradeAndDowngrade(t, func(t *testing.T, first, second string) {
-		worker := second
-		if first == thisVersion && slices.Contains(releasesWithOlderRequests, filepath.Base(second)) {
-			worker = first
-		}
-		i := newInstallation(t)
-		i.serve(first, i.requestMigration)
-		i.serve(worker, func() { i.approveMigration(worker) })
-
-		for _, programs := range [][2]string{{first, second}, {second, first}} {
-			export := i.run(programs[0], "audit", "export")
-			if first == thisVersion && !strings.Contains(export, "Migrations: ") {
-				t.Errorf("export =\n%s\nwant the names of the migrations", export)
-			}
-			i.writeFile("export.jsonl", export)
-			i.run(programs[1], "audit", "verify")
-			i.run(programs[1], "audit", "verify", "--file", "export.jsonl")
-		}
-	})
 }
 
 func TestOpenRequestOfTheLastReleaseRunsAtNeon(t *testing.T) {

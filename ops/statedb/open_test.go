@@ -4,9 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"io/fs"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -14,7 +12,6 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
@@ -60,59 +57,14 @@ func TestConcurrentStateDatabaseOpenCreatesSchemaOnce(t *testing.T) {
 	}
 }
 
-// newestSchemaVersion returns the latest version of the schema that this program knows.
-func newestSchemaVersion(t *testing.T) int {
-	t.Helper()
-	files := must(fs.Glob(schemaFiles, "schema/*.up.sql"))
-	return migrationVersion(files[len(files)-1])
-}
-
-// During a rolling deploy an older program works with a newer schema, unless the schema says that it cannot.
-func TestStateStoreAcceptsNewerSchemaOnlyIfCompatible(t *testing.T) {
+func TestStateStoreRefusesNewerSchema(t *testing.T) {
 	t.Parallel()
 	databaseURL := clustertest.NewDatabase(t)
 	openStore(t, databaseURL)
-	clustertest.Exec(t, databaseURL, "UPDATE dbbot.schema_migrations SET version = 99",
-		"ALTER TABLE dbbot.requests ADD COLUMN later text")
-	s := openStore(t, databaseURL)
-	mustUpdate(t, s, mustCreate(t, s).ID, approveBy(lee))
-	clustertest.Exec(t, databaseURL, fmt.Sprint("UPDATE dbbot.compatible SET since = ", newestSchemaVersion(t)+1))
+	clustertest.Exec(t, databaseURL, "UPDATE dbbot.schema_migrations SET version = version + 1")
+
 	_, err := Open(t.Context(), Options{URL: ops.Secret(databaseURL), AuditKey: newAuditKey(t)})
 	expectErrorMessage(t, err, "dbbot's own database belongs to a newer version of dbbot.")
-}
-
-// The first start drops the tables of River, which was the queue until version 6 of the schema, unless an older program
-// uses them.
-func TestStateStoreDropsRiverTablesUnlessOlderWorkerRuns(t *testing.T) {
-	testkit.SkipIfShort(t)
-	t.Parallel()
-	for _, hasOlderWorker := range []bool{false, true} {
-		databaseURL := clustertest.NewDatabase(t)
-		s := openStore(t, databaseURL)
-		r := mustCreate(t, s, withoutApprovals)
-		clustertest.Exec(t, databaseURL, "UPDATE dbbot.schema_migrations SET version = 5",
-			"DROP TABLE dbbot.statement_readings, dbbot.agent_tokens, dbbot.task_records",
-			"CREATE TYPE dbbot.river_job_state AS ENUM ('available', 'running')",
-			"CREATE FUNCTION dbbot.river_job_state_in_bitmask(bit(8), dbbot.river_job_state) RETURNS boolean LANGUAGE sql IMMUTABLE AS 'SELECT true'",
-			"CREATE TABLE dbbot.river_job (id bigserial PRIMARY KEY, state dbbot.river_job_state NOT NULL)", "CREATE TABLE dbbot.river_migration (version bigint)",
-			"CREATE INDEX ON dbbot.river_job (id) WHERE dbbot.river_job_state_in_bitmask(b'00000001', state)")
-		if hasOlderWorker {
-			startWorker(t, s, databaseURL)
-		}
-		next := openStore(t, databaseURL)
-		var left int
-		err := next.pool.QueryRow(t.Context(), `SELECT (SELECT count(*) FROM pg_class WHERE relnamespace = 'dbbot'::regnamespace AND relname LIKE 'river%')
-			+ (SELECT count(*) FROM pg_type WHERE typnamespace = 'dbbot'::regnamespace AND typname LIKE 'river%')
-			+ (SELECT count(*) FROM pg_proc WHERE pronamespace = 'dbbot'::regnamespace AND proname LIKE 'river%')`).Scan(&left)
-		if err != nil || left > 0 != hasOlderWorker {
-			t.Errorf("older worker runs = %v: %d objects are left, %v; want them kept only for that worker",
-				hasOlderWorker, left, err)
-		}
-		backdateWork(t, databaseURL)
-		if found := findOrphaned(t, next); !slices.Equal(found.Approved, []approval.RequestID{r.ID}) {
-			t.Errorf("orphaned work = %+v, want the request approved before the upgrade", found)
-		}
-	}
 }
 
 // A file that fails, or a process that dies in it, leaves nothing: no partial schema and no "dirty" state.
@@ -243,4 +195,11 @@ func TestStateStoreSessionSettingsOverrideRoleDefaults(t *testing.T) {
 	if got := openStore(t, databaseURL+"&pool_max_conns=3").pool.Config().MaxConns; got != 3 {
 		t.Errorf("MaxConns = %d, want 3 from the URL", got)
 	}
+}
+
+// newestSchemaVersion returns the latest version of the schema that this program knows.
+func newestSchemaVersion(t *testing.T) int {
+	t.Helper()
+	files := must(fs.Glob(schemaFiles, "schema/*.up.sql"))
+	return migrationVersion(files[len(files)-1])
 }

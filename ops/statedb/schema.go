@@ -86,9 +86,7 @@ func createSchemaAndVersionTable(ctx context.Context, tx pgx.Tx) error {
 	return nil
 }
 
-// migrateSchema applies the missing files of schema/*.sql, either all or none. It leaves a newer schema as it is:
-// during a rolling deploy the older program continues to work, unless the newer one has dropped something that the
-// older one needs.
+// migrateSchema applies the missing files of schema/*.sql, either all or none. It refuses a newer schema.
 func migrateSchema(ctx context.Context, tx pgx.Tx, schema fs.FS) error {
 	files, err := fs.Glob(schema, "schema/*.up.sql")
 	if err != nil {
@@ -104,11 +102,6 @@ func migrateSchema(ctx context.Context, tx pgx.Tx, schema fs.FS) error {
 		return err
 	}
 	if current > newest {
-		var oldestCompatible int
-		err := tx.QueryRow(ctx, "SELECT since FROM dbbot.compatible").Scan(&oldestCompatible)
-		if err != nil || oldestCompatible <= newest {
-			return err
-		}
 		return errNewerSchema
 	}
 	for _, name := range files {

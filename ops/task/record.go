@@ -13,8 +13,8 @@ import (
 // Kind describes records whose values have the type T. They are stored as JSON, so keep the names of T's fields.
 type Kind[T any] struct {
 	Name string
-	// Version must increase when an older dbbot would misread the value. Each version has its own records, so two
-	// releases can run together. To upgrade, read the former version while the new one has no record.
+	// Version must increase when a stored value would be misread. Each version has its own records. To upgrade, read
+	// the former version while the new one has no record.
 	Version int
 	// TTL is how long a record is kept at least after it was last written. Zero keeps it for ever.
 	TTL time.Duration

@@ -78,7 +78,6 @@ type stateDatabaseFacts struct {
 	IsPooled        bool
 	Role            string
 	DatabaseName    string
-	OldQueueTables  string // a list for SQL
 }
 
 const stateDatabaseSQL = `
@@ -86,9 +85,7 @@ SELECT s.ready, EXISTS (SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = re
            AND has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT')),
        CASE WHEN s.ready THEN has_schema_privilege(current_user, 'dbbot', 'CREATE')
             ELSE has_database_privilege(current_database(), 'CREATE') END,
-       pg_is_in_recovery(), current_user, current_database(),
-       (SELECT coalesce(string_agg(format('dbbot.%I', relname), ', ' ORDER BY relname), '') FROM pg_class
-        WHERE relnamespace = to_regnamespace('dbbot') AND relkind = 'r' AND starts_with(relname, 'river_'))
+       pg_is_in_recovery(), current_user, current_database()
 FROM (SELECT to_regnamespace('dbbot') IS NOT NULL AS ready) s`
 
 func (ic installationChecker) hasStateDatabase() bool {
@@ -134,8 +131,7 @@ func (ic installationChecker) readStateDatabase(ctx context.Context, url ops.Sec
 	}
 	defer connect.Close(conn)
 	err = conn.QueryRow(ctx, stateDatabaseSQL).Scan(
-		&facts.HasSchema, &facts.HasAudit, &facts.CanCreateTables, &facts.IsReplica, &facts.Role, &facts.DatabaseName,
-		&facts.OldQueueTables)
+		&facts.HasSchema, &facts.HasAudit, &facts.CanCreateTables, &facts.IsReplica, &facts.Role, &facts.DatabaseName)
 	if err != nil {
 		return facts, errors.New("the server responds, but a query failed: " + terminal.InnermostErrorMessage(err))
 	}

@@ -83,13 +83,8 @@ func checkBuildTimeout(ctx context.Context, report checkReport, project *vercel.
 	}
 }
 
-// checkOlderState finds what an older version has left in dbbot's own database and folder.
+// checkOlderState warns if an older version has run without applying the variables.
 func (ic installationChecker) checkOlderState(report checkReport, facts stateDatabaseFacts) {
-	if facts.OldQueueTables != "" {
-		report.addNote("the tables of an older version's queue still exist",
-			"If they remain after all instances are upgraded, run: DROP TABLE "+facts.OldQueueTables+" CASCADE;")
-	}
-
 	_, err := os.Stat(ic.ResolvePath(config.VariablesRecordFile))
 	ranWithoutVariables := facts.HasAudit && errors.Is(err, fs.ErrNotExist)
 	if ic.HasLeadsVariable && ranWithoutVariables {

@@ -106,16 +106,6 @@ func TestCheckNamesWhatAnOlderVersionLeftOnTheServer(t *testing.T) {
 	if got := formatFindings(findings); !strings.Contains(got, role+`" CONNECTION LIMIT -1;`) {
 		t.Errorf("got %s, want the statement that removes the limit", got)
 	}
-
-	checkState := func(report checkReport) {
-		facts, err := ic.readStateDatabase(t.Context(), ops.Secret(database))
-		testkit.FailOnError(t, err)
-		ic.checkOlderState(report, facts)
-	}
-	expectStep(t, "", checkState)
-
-	clustertest.Exec(t, database, "CREATE SCHEMA dbbot", "CREATE TABLE dbbot.river_job (id int PRIMARY KEY)")
-	expectStep(t, "DROP TABLE dbbot.river_job CASCADE;", checkState)
 }
 
 func TestCheckWarnsOfVariablesOnlyBeforeTheyFirstApplyToAUsedInstallation(t *testing.T) {

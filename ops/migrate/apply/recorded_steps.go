@@ -226,17 +226,12 @@ const createRecordSQL = `CREATE TABLE %s (
 );
 `
 
-const (
-	// moveLockTimeout limits the wait for the lock that moving the older table needs. A reader such as pg_dump must not
-	// delay a migration.
-	moveLockTimeout = 500 * time.Millisecond
-	// olderViewTTL is how long the view stays for programs of the previous version that run beside this one.
-	olderViewTTL = "1 day"
-)
+// moveLockTimeout limits the wait for the lock that moving the older table needs. A reader such as pg_dump must not
+// delay a migration.
+const moveLockTimeout = 500 * time.Millisecond
 
-// moveRecordedStepsToOwnSchema moves the older record into dbbot's own schema, and leaves a view in the old place for programs of the
-// previous version. Prisma ignores views. A later run drops the view. The run does not depend on this: if it fails, the
-// next run tries again.
+// moveRecordedStepsToOwnSchema moves the older record into dbbot's own schema, or drops the view that versions up to
+// 0.19 left in its place. The run does not depend on this: if it fails, the next run tries again.
 func (r *run) moveRecordedStepsToOwnSchema(ctx context.Context) error {
 	older := tableName{r.toolTable.schema, olderStepsTable}.sql()
 	var sql string
@@ -250,15 +245,8 @@ func (r *run) moveRecordedStepsToOwnSchema(ctx context.Context) error {
 		sql = r.createRecordTableSQL(r.existing.recordTables) +
 			"INSERT INTO " + recordedStepsTable.sql() + " (" + recordedStepColumns + ", mark, objects, history) SELECT " + recordedStepColumns +
 			", " + newerColumns + ", " + ops.QuoteLiteral(r.toolTable.sql()) + " FROM " + older + " WHERE request <> 0 ON CONFLICT DO NOTHING;\n" +
-			"DROP TABLE " + older + ";\nCREATE VIEW " + older + " AS SELECT " + recordedStepColumns + ", mark, objects FROM " + recordedStepsTable.sql() +
-			" WHERE request <> 0"
+			"DROP TABLE " + older
 	case r.existing.hasOlderView && r.existing.isReadable:
-		var isExpired bool
-		err := r.conn.QueryRow(ctx, "SELECT coalesce(min(started) < now() - interval '"+olderViewTTL+"', false) FROM "+
-			recordedStepsTable.sql()+" WHERE alias IS NOT NULL").Scan(&isExpired)
-		if err != nil || !isExpired {
-			return nil
-		}
 		sql = "DROP VIEW " + older
 	default:
 		return nil

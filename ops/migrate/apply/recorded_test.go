@@ -23,8 +23,7 @@ var olderRecords = map[string]string{
 const olderStepSQL = `INSERT INTO dbbot_migrations (request, asked, step, name, sum, down, from_version, to_version, statements, done, whole, started, finished)
 	VALUES (7, '2026-01-01', 0, '0001_orders', 'd3e1af523611306e70d30518abb882b14c0385af150202932859f4ebf04370c7', false, '', '1', 2, 2, false, '2026-01-01', '2026-01-01 00:00:01')`
 
-// The older record is readable, and the next run moves it. A program of the previous version can continue to read and
-// write.
+// The older record is readable, and the next run moves it. A later run drops the view of earlier versions.
 func TestMigrationRunMovesStepsFromOlderRecordTable(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
@@ -42,16 +41,14 @@ func TestMigrationRunMovesStepsFromOlderRecordTable(t *testing.T) {
 			if got, want := clustertest.QueryText(t, url, "SELECT string_agg(concat(request, name, history), ' ' ORDER BY request) FROM dbbot_migrations.steps WHERE request > 0"), `70001_orders"public"."schema_migrations" 80002_total"public"."schema_migrations"`; got != want {
 				t.Errorf("moved steps = %s, want %s", got, want)
 			}
-			clustertest.Exec(t, url, strings.ReplaceAll(olderStepSQL, "(7,", "(9,"), "UPDATE dbbot_migrations SET done = 1 WHERE request = 9")
-			if h := readHistory(t, url, f.Tool); len(h.RecordedSteps) != 3 || clustertest.QueryText(t, url, "SELECT count(*)::text FROM public.dbbot_migrations") != "3" {
-				t.Errorf("steps after an older program wrote = %+v, want three", h.RecordedSteps)
-			}
-			clustertest.Exec(t, url, "UPDATE dbbot_migrations.steps SET started = started - interval '2 days'")
+			clustertest.Exec(t, url, "CREATE VIEW public.dbbot_migrations AS TABLE dbbot_migrations.steps")
 			if _, err := runMigrations(t, url, 10, f, planOneUp); err != nil {
 				t.Fatal(formatErrorChain(err))
 			}
-			if got := clustertest.QueryText(t, url, "SELECT concat(to_regclass('public.dbbot_migrations'), count(*)) FROM dbbot_migrations.steps WHERE request > 0"); got != "4" {
-				t.Errorf("older table and step count = %s, want only 4", got)
+			const leftSQL = `SELECT concat(to_regclass('public.dbbot_migrations'), count(*))
+				FROM dbbot_migrations.steps WHERE request > 0`
+			if got := clustertest.QueryText(t, url, leftSQL); got != "3" {
+				t.Errorf("older table and step count = %s, want only 3", got)
 			}
 		})
 	}

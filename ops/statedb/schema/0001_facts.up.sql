@@ -1,7 +1,6 @@
 -- dbbot's own tables. The columns have limits, so that no error of the program can fill the disk with one row.
 
--- Programs that know this version of the schema, or a later one, may use these tables. A later file raises the version only
--- if it drops something that older programs need.
+-- Versions up to 0.19 refuse a newer schema only if they do not know this version of it.
 CREATE TABLE dbbot.compatible (
     only_row boolean PRIMARY KEY DEFAULT true CHECK (only_row),
     since    bigint NOT NULL

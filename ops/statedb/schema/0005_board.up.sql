@@ -1,5 +1,5 @@
 -- The alarm state (ops/alarm): open incidents, and what people said about them. It is one row, because every check evaluates
--- everything together. It replaces dbbot.alarms, which stays for running programs of the previous version.
+-- everything together. It replaces dbbot.alarms.
 CREATE TABLE dbbot.board (
     only_row boolean PRIMARY KEY DEFAULT true CHECK (only_row),
     turn     bigint NOT NULL,                                           -- counts the changes
