@@ -47,7 +47,7 @@ func (g *generator) newBatch() *pgx.Batch {
 // read reads the copy inside the generator's transaction.
 func (g *generator) read(ctx context.Context) (Reading, error) {
 	batch := g.newBatch()
-	reading := queueObjectsInTransaction(batch, g.history, allColumns)
+	reading := queueObjectsInTransaction(batch, g.history, allColumns, allRelations)
 	return reading, g.conn.SendBatch(ctx, batch).Close()
 }
 
@@ -207,6 +207,11 @@ func (g *generator) returnStructure(ctx context.Context, current, dropped Readin
 	_, err = g.try(ctx, slices.Concat(creations, failed), &g.reverse.Last) // the proof reports what still fails
 	for _, o := range missing {
 		g.reverse.watchCreatedObject(o, current[o.Key] == nil || dropped[o.Key] != nil)
+
+		// An event trigger of the real database may turn it on for each new table. The copy has none of these.
+		if o.Kind == kindTable && o.CreateSQL != "" && g.wanted["ROW SECURITY OF "+o.Key] == nil {
+			g.reverse.Last = append(g.reverse.Last, "ALTER "+o.Key+" DISABLE ROW LEVEL SECURITY")
+		}
 	}
 	return err
 }
@@ -330,7 +335,19 @@ func (g *generator) listPropertyChanges(current Reading) []statement {
 
 	kinds := append([]string{kindSetting}, propertyKinds...)
 	create := func(o *object) statement { return statement{SQL: o.CreateSQL} }
-	return slices.Concat(ops.Map(sortByKind(drops, kinds), buildDrop), ops.Map(sortByKind(creations, kinds), create))
+	return slices.Concat(ops.Map(sortByKind(drops, kinds), buildDrop), ops.Map(sortByKind(creations, kinds), create),
+		listNotNullRenames(drops, creations))
+}
+
+// listNotNullRenames is for PostgreSQL 18 and later, where NOT NULL has a name that outlasts a rename of its column.
+func listNotNullRenames(present, wanted []*object) (renames []statement) {
+	for _, o := range ops.Filter(present, func(o *object) bool { return o.Kind == kindOther && o.Facts.IsRequired }) {
+		isSame := func(other *object) bool { return other.Parent == o.Parent && other.Sum == o.Sum }
+		if old, isFound := ops.Find(wanted, isSame); isFound {
+			renames = append(renames, statement{SQL: o.RenameSQL + old.Name})
+		}
+	}
+	return renames
 }
 
 // try runs the statements in an order that works, and appends these to done. It returns those that fail in any order.

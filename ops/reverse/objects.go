@@ -3,6 +3,7 @@ package reverse
 import (
 	"context"
 	_ "embed"
+	"fmt"
 	"maps"
 	"reflect"
 	"slices"
@@ -45,6 +46,7 @@ const (
 	kindGrant      = "grant"
 	kindComment    = "comment"
 	kindOther      = "other"
+	kindSkipped    = "skipped" // a relation that was not read
 )
 
 // defaultPrivilegesKey is the parent of the current role's default privileges.
@@ -79,13 +81,13 @@ type objectFacts struct {
 	IsReplaceable bool
 
 	HasRows  bool // a table that is neither partitioned nor foreign
-	IsOwned  bool // the table is not the provider's
+	IsOwned  bool // the table is not the provider's, and the role may alter it in the real database
 	FileNode uint32
 
 	ElementOID  uint32 // of a column's type, or of the elements of an array
 	IsArray     bool
 	IsGenerated bool // for a sequence: it belongs to an identity
-	IsRequired  bool
+	IsRequired  bool // for a constraint: it is the NOT NULL of a column
 	DefaultSQL  string
 
 	TableOID, ReferencedOID    uint32 // of a constraint, an index or a trigger
@@ -118,20 +120,38 @@ const (
 	sumColumns = "key, parent, sum, kind"
 )
 
+// These are conditions for the relations that a reading includes. Printing a definition locks the relations in it.
+const (
+	allRelations = "true"
+	// neededRelationsSQL takes keys. It adds what the current transaction has locked or changed.
+	neededRelationsSQL = `strpos(%s, oid::regclass::text) > 0 OR oid IN (SELECT stxrelid FROM pg_statistic_ext)
+		OR age(version) <= 0 OR oid IN (SELECT relation FROM pg_locks WHERE pid = pg_backend_pid())`
+)
+
 // QueueRead reads all objects, in a batch that leaves no transaction open. Its success fills the result.
 func QueueRead(batch *pgx.Batch, history toolhistory.TableName) Reading {
-	return queueObjects(batch, history, allColumns)
+	return queueObjects(batch, history, allColumns, allRelations)
 }
 
-// ReadSums reads all objects without their SQL, for a real database. It leaves the settings of the session as they are.
-func ReadSums(ctx context.Context, conn *pgx.Conn, history toolhistory.TableName) (Reading, error) {
+// ReadSums reads objects without their SQL, for a real database. It leaves the settings of the session as they are.
+// With reverses, it skips the relations that these do not need, so that it is quick and waits for no other table.
+func ReadSums(
+	ctx context.Context, conn *pgx.Conn, history toolhistory.TableName, reverses ...*Reverse,
+) (Reading, error) {
 	queue := queueObjects
 	if conn.PgConn().TxStatus() != 'I' {
 		queue = queueObjectsInTransaction
 	}
+	isReadSQL := allRelations
+	if len(reverses) > 0 {
+		keys := joinMapped(reverses, " ", func(r *Reverse) string {
+			return strings.Join(slices.Collect(maps.Keys(r.After)), " ")
+		})
+		isReadSQL = fmt.Sprintf(neededRelationsSQL, ops.QuoteLiteral(keys))
+	}
 
 	var batch pgx.Batch
-	reading := queue(&batch, history, sumColumns)
+	reading := queue(&batch, history, sumColumns, isReadSQL)
 	if err := conn.SendBatch(ctx, &batch).Close(); err != nil {
 		return nil, err
 	}
@@ -139,20 +159,21 @@ func ReadSums(ctx context.Context, conn *pgx.Conn, history toolhistory.TableName
 }
 
 // queueObjectsInTransaction leaves the settings of the transaction as they are.
-func queueObjectsInTransaction(batch *pgx.Batch, history toolhistory.TableName, columns string) Reading {
+func queueObjectsInTransaction(batch *pgx.Batch, history toolhistory.TableName, columns, isReadSQL string) Reading {
 	batch.Queue("SAVEPOINT dbbot_reading")
-	reading := queueObjects(batch, history, columns)
+	reading := queueObjects(batch, history, columns, isReadSQL)
 	batch.Queue("ROLLBACK TO dbbot_reading")
 	return reading
 }
 
 // queueObjects changes the settings of the transaction.
-func queueObjects(batch *pgx.Batch, history toolhistory.TableName, columns string) Reading {
+func queueObjects(batch *pgx.Batch, history toolhistory.TableName, columns, isReadSQL string) Reading {
 	sql := strings.NewReplacer(
 		"{own schemas}", ops.QuoteLiteral(ownership.StateSchema)+", "+ownership.HistorySchemaNamesSQL,
 		"{records}", ownership.RecordsSQL(history),
 		"{provider roles}", ownership.ProviderRolesSQL,
 		"{schemas}", ownership.SchemasSQL,
+		"{is read}", isReadSQL,
 	).Replace(objectsTemplateSQL)
 
 	reading := Reading{}
@@ -174,6 +195,21 @@ func (r Reading) ShareObjectsOf(earlier Reading) {
 			r[key] = earlier[key]
 		}
 	}
+}
+
+// DisownTables marks tables that the role owns only in the copy.
+func (r Reading) DisownTables(names []string) {
+	for _, name := range names {
+		if table := r["TABLE "+name]; table != nil {
+			table.Facts.IsOwned = false
+		}
+	}
+}
+
+// isSkipped reports whether an object of another reading belongs to a relation that this one has skipped.
+func (r Reading) isSkipped(other Reading, key string) bool {
+	matches := func(key string) bool { return r[key] != nil && r[key].Kind == kindSkipped }
+	return matches(key) || other.hasAncestor(other[key], matches)
 }
 
 // list returns the matching objects in the order of their creation, as far as their OIDs tell it.

@@ -6,14 +6,23 @@ WITH /* dbbot */ members AS MATERIALIZED (
 ), schemas AS MATERIALIZED (
   SELECT *, quote_ident(nspname) AS name FROM pg_namespace
   WHERE nspname NOT LIKE 'pg\_%' AND nspname NOT IN ('information_schema', {own schemas})
-), relations AS MATERIALIZED (
-  SELECT c.*, s.name AS schema, named.name, word || ' ' || named.name AS key
-  FROM pg_class c JOIN schemas s ON s.oid = relnamespace,
+), holders AS MATERIALIZED ( -- an index or a column's sequence is read with its table
+  SELECT c.oid, c.xmin AS version, coalesce(indrelid, refobjid, c.oid) AS holder
+  FROM pg_class c LEFT JOIN pg_index ON indexrelid = c.oid
+    LEFT JOIN pg_depend ON relkind = 'S' AND (classid, objid) = (c.tableoid, c.oid) AND deptype IN ('a', 'i')
+      AND refobjsubid > 0
+  WHERE relnamespace IN (SELECT oid FROM schemas)
+), all_relations AS MATERIALIZED (
+  SELECT c.*, s.name AS schema, named.name, word || ' ' || named.name AS key,
+    relkind = 'c' OR holder IN (SELECT holder FROM holders WHERE {is read}) AS is_read
+  FROM pg_class c JOIN holders USING (oid) JOIN schemas s ON s.oid = relnamespace,
     LATERAL (SELECT s.name || '.' || quote_ident(relname) AS name,
       CASE relkind WHEN 'v' THEN 'VIEW' WHEN 'm' THEN 'MATERIALIZED VIEW' WHEN 'S' THEN 'SEQUENCE' WHEN 'c' THEN 'TYPE'
         WHEN 'f' THEN 'FOREIGN TABLE' ELSE 'TABLE' END AS word) named
   WHERE relkind NOT IN ('i', 'I') AND c.oid NOT IN ({records})
     AND c.oid NOT IN (SELECT objid FROM members WHERE classid = 'pg_class'::regclass)
+), relations AS MATERIALIZED (
+  SELECT * FROM all_relations WHERE is_read
 ), columns AS MATERIALIZED (
   SELECT attrelid, attnum, attname, attnotnull, attidentity, attgenerated, attislocal, attacl, relkind, relowner,
     r.name AS table_name, r.key AS parent, 'COLUMN ' || r.name || '.' || quote_ident(attname) AS key,
@@ -129,7 +138,7 @@ AS MATERIALIZED (
     CASE WHEN is_own THEN format('ALTER %s DROP CONSTRAINT %I', holder, conname) ELSE '' END,
     json_build_object('TableOID', conrelid::bigint, 'Numbers', conkey, 'IsPrimary', contype = 'p',
       'IsUnique', contype IN ('p', 'u'), 'ReferencedOID', confrelid::bigint, 'ReferencedNumbers', confkey,
-      'OnDelete', confdeltype)
+      'OnDelete', confdeltype, 'IsRequired', contype = 'n')
   FROM pg_constraint c LEFT JOIN relations r ON r.oid = conrelid LEFT JOIN types t ON t.oid = contypid,
     LATERAL (SELECT coalesce(r.key, t.key) AS holder, conislocal AND conparentid = 0 AND contype <> 'n' AS is_own) o
   WHERE holder IS NOT NULL AND contype <> 't'
@@ -189,6 +198,8 @@ AS MATERIALIZED (
   UNION ALL SELECT '', 'not null', 'NOT NULL OF ' || key, key, NULL, alter_sql || 'SET NOT NULL',
     alter_sql || 'DROP NOT NULL'
   FROM columns WHERE attnotnull
+
+  UNION ALL SELECT '', 'skipped', key, '', '', '', '' FROM all_relations WHERE NOT is_read
 
   UNION ALL SELECT '', 'other', 'STORAGE OF ' || key, key, tuning, '', '' FROM columns WHERE tuning <> ''
 
