@@ -154,6 +154,7 @@ var purePackages = []string{
 // sharedAdapters are the adapters that all other adapters may import.
 var sharedAdapters = []string{
 	"ops/sql/script",             // parses SQL, and opens no connection
+	"ops/sql/effects",            // says what statements do, and opens no connection
 	"ops/postgres/sideeffects",   // checks SQL over the connection of its caller
 	"ops/postgres/connect",       // opens connections to PostgreSQL
 	"ops/postgres/scratchdb",     // creates temporary databases

@@ -37,6 +37,9 @@ type Query struct {
 	hasNoTarget    bool // it is a statement of its own, without INTO
 }
 
+// Parse returns nil if the query is invalid.
+func (q Query) Parse() *pg_query.Node { return tryParseStatement(q.SQL) }
+
 // LacksDestination reports whether the query returns rows that nothing receives. PL/pgSQL refuses that at run time.
 func (q Query) LacksDestination() bool {
 	if !q.hasNoTarget {

@@ -1,0 +1,78 @@
+package effects
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/sql/script"
+)
+
+var actionNames = strings.Fields("unknown other call read insert update delete truncate create drop rename grant " +
+	"revoke alter retype require release default undefault")
+
+func formatEffect(e Effect) string {
+	text := actionNames[e.Action] + " " + strings.Trim(e.Schema+e.Table.GetRelname()+"."+e.Name, ".") + " " + e.NewName
+	if e.KeepsValues {
+		text += " (keeps)"
+	}
+	return strings.Join(strings.Fields(text), " ")
+}
+
+func readSQL(sql string) []Effect { return NewReader(nil).ReadFile("1_a", script.Parse([]byte(sql))) }
+
+func TestReaderFindsEffectsOfStatements(t *testing.T) {
+	const function = "CREATE FUNCTION f() RETURNS int LANGUAGE plpgsql AS $$ BEGIN DELETE FROM a; RETURN f(); END $$;"
+
+	for _, test := range [][2]string{
+		{"UPDATE a SET x = 1, y = coalesce(y, 0) FROM b", "update a.x, update a.y (keeps), read b"},
+		{"INSERT INTO a VALUES (1) ON CONFLICT (id) DO UPDATE SET x = 1", "insert a, update a.x"},
+		{"MERGE INTO a USING b ON true WHEN MATCHED THEN DELETE", "delete a, read b"},
+		{"CREATE TABLE c AS WITH d AS (DELETE FROM a) SELECT", "create c, delete a"},
+		{"EXPLAIN ANALYZE DELETE FROM a", "delete a"},
+		{"TRUNCATE a, b", "truncate a, truncate b"},
+		{"SELECT 'DELETE FROM a'", ""},
+		{"SET lock_timeout = 1; EXECUTE p", "other, unknown"},
+		{"SELEC", "unknown"},
+
+		{"ALTER TABLE a ADD x int CONSTRAINT k UNIQUE, DROP y", "create a.x, create a.k, drop a.y"},
+		{"ALTER TABLE a ALTER x TYPE text, ALTER y TYPE int USING y * 2", "retype a.x (keeps), retype a.y"},
+		{"ALTER TABLE a ALTER x SET DEFAULT NULL, ALTER y SET DEFAULT 1", "undefault a.x, default a.y"},
+		{"ALTER TABLE a RENAME x TO y; ALTER TABLE a RENAME TO b", "rename a.x y, rename a b"},
+		{"ALTER TABLE a SET SCHEMA s; ALTER SCHEMA s RENAME TO t", "rename a a, rename s t"},
+		{"DROP POLICY p ON s.a; DROP FUNCTION s.f(int); DROP INDEX i", "drop a.p, drop s.f, drop i"},
+		{"ALTER TYPE mood RENAME VALUE 'sad' TO 'blue'", "rename mood.sad blue"},
+
+		{"DO $$ BEGIN IF g() THEN DROP TABLE a; END IF; END $$", "drop a, call g"},
+		{"DO $$ BEGIN EXECUTE 'DELETE FROM a'; END $$", "delete a"},
+		{"DO $$ BEGIN DELETE FROM a; EXECUTE 'DELETE FROM ' || 'b'; END $$", "delete a, unknown"},
+		{"DO LANGUAGE plperl $$ 1 $$", "unknown"},
+		{function, "create f"},
+		{function + "INSERT INTO b (x) VALUES (1), (f())", "create f, insert b, call f, delete a, call f"},
+	} {
+		if got := strings.Join(ops.Map(readSQL(test[0]), formatEffect), ", "); got != test[1] {
+			t.Errorf("%s: got %q, want %q", test[0], got, test[1])
+		}
+	}
+}
+
+func TestTrackerKnowsWhatIsNew(t *testing.T) {
+	for sql, want := range map[string]bool{
+		"CREATE TABLE a (x int)":                                     true,
+		"CREATE TABLE b (x int); ALTER TABLE b RENAME TO a":          true,
+		"DROP TABLE a; CREATE TABLE public.a (x int)":                true,
+		"ALTER TABLE a ADD y int; ALTER TABLE a RENAME y TO x":       true,
+		"CREATE TABLE IF NOT EXISTS a (x int)":                       false,
+		"CREATE TABLE other.a (x int)":                               false,
+		"ALTER TABLE b ADD x int":                                    false,
+		"CREATE TABLE a (); DROP TABLE a; ALTER TABLE b RENAME TO a": false,
+	} {
+		var tracker Tracker
+		for _, e := range readSQL(sql) {
+			tracker.Track(e)
+		}
+		if got := tracker.IsNew(readSQL("UPDATE a SET x = 1")[0]); got != want {
+			t.Errorf("%s: a.x is new = %t, want %t", sql, got, want)
+		}
+	}
+}
