@@ -6,7 +6,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/sql/sqltree"
+	"github.com/dbbot/dbbot/ops/sql/effects"
 )
 
 // needsBackup reports whether the files may destroy values, with or without a warning about that.
@@ -30,27 +30,27 @@ func (m migrationPreview) describeOverwrites() string {
 	return "This may change or remove values. "
 }
 
-// listOverwrittenColumns returns the columns that a migration has updated, if its own down file undoes it.
-// It omits those that the migration has added.
+// listOverwrittenColumns returns the columns in which a migration may have replaced values, if its own down file undoes
+// it. It omits those that the migration has added, or that the down file drops. Unreadable code names no column.
 func listOverwrittenColumns(s apply.PreparedStep) (columns []string) {
 	if !s.Step.Down || isGenerated(s) || s.Step.Migration.Up == nil {
 		return nil
 	}
 
-	var added []string
-	for _, statement := range s.Step.Migration.Up.Parse().Statements {
-		for _, executed := range statement.ExecutedStatements() {
-			for _, change := range sqltree.AlterCommands(executed.Node) {
-				added = append(added, change.GetDef().GetColumnDef().GetColname())
-			}
+	drops := ops.Filter(effects.NewReader(nil).ReadFile("", s.Script), func(e effects.Effect) bool {
+		return e.Is(effects.Drop) && (e.IsOfRelation() || e.Object == effects.Column)
+	})
 
-			update := executed.Node.GetUpdateStmt()
-			for _, target := range update.GetTargetList() {
-				if name := target.GetResTarget().GetName(); !slices.Contains(added, name) {
-					columns = append(columns, update.GetRelation().GetRelname()+"."+name)
-				}
-			}
+	var tracker effects.Tracker
+	for _, e := range effects.NewReader(nil).ReadFile("", s.Step.Migration.Up.Parse()) {
+		isDropped := func(drop effects.Effect) bool {
+			return drop.TableKey() == e.TableKey() && (drop.IsOfRelation() || drop.Name == e.Name)
 		}
+		mayReplace := e.Is(effects.Update, effects.Retype) && !e.KeepsValues && !tracker.IsNew(e)
+		if mayReplace && !slices.ContainsFunc(drops, isDropped) {
+			columns = append(columns, e.Table.GetRelname()+"."+e.Name)
+		}
+		tracker.Track(e)
 	}
 	slices.Sort(columns)
 	return slices.Compact(columns)

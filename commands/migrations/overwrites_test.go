@@ -7,6 +7,7 @@ import (
 
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/review/rehearse"
 )
@@ -45,6 +46,38 @@ func TestFileThatOverwritesValuesGetsBackupAndKeepsItsColour(t *testing.T) {
 		}
 		if planned.View.Verdict() > ops.OK || planned.View.Short.Verdict() > ops.OK {
 			t.Errorf("%s: got a warning:\n%s", name, planned.View.FormatText())
+		}
+	}
+}
+
+func TestMigrateDownNamesTheValuesThatWereNotSaved(t *testing.T) {
+	const upsert = "INSERT INTO orders (id) VALUES (1) ON CONFLICT (id) DO UPDATE SET total = 0;"
+	const merge = "MERGE INTO orders USING notes ON true WHEN MATCHED THEN UPDATE SET total = 0;"
+	const function = "CREATE FUNCTION f() RETURNS void LANGUAGE sql AS 'UPDATE orders SET total = 0';"
+
+	for up, want := range map[string]string{
+		upsert + "UPDATE coupons SET cents = 1;": "coupons.cents, orders.total",
+		merge:                                    "orders.total",
+		function + "SELECT f();":                 "orders.total",
+
+		"WITH u AS (UPDATE orders SET total = 0 RETURNING id) SELECT count(*) FROM u;": "orders.total",
+		"ALTER TABLE orders ALTER total TYPE int USING total * 100;":                   "orders.total",
+		"ALTER TABLE notes ADD total int; UPDATE orders SET total = 0;":                "orders.total",
+		"ALTER TABLE orders ADD IF NOT EXISTS total int; UPDATE orders SET total = 0;": "orders.total",
+
+		function: "",
+		"ALTER TABLE orders ALTER total TYPE bigint USING total::bigint;":            "",
+		"UPDATE orders SET total = 0 WHERE total IS NULL;":                           "",
+		"CREATE TABLE fresh AS TABLE orders; UPDATE fresh SET total = 0;":            "",
+		"ALTER TABLE orders ADD IF NOT EXISTS rank int; UPDATE orders SET rank = 1;": "",
+	} {
+		files := map[string]string{"3_a.up.sql": up, "3_a.down.sql": "ALTER TABLE orders DROP IF EXISTS rank;"}
+		view := NewMigrationFixture(t, migrate.GolangMigrate, files).Plan(t, "migrate down orders").View
+		card := view.FirstAnswer().FormatText()
+
+		_, rest, _ := strings.Cut(strings.ReplaceAll(card, "`", ""), "The values of ")
+		if got, _, _ := strings.Cut(rest, " that "); got != want {
+			t.Errorf("%s: got %q, want %q in\n%s", up, got, want, card)
 		}
 	}
 }
