@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/dbbot/dbbot/commands/command"
@@ -12,8 +13,10 @@ import (
 	"github.com/dbbot/dbbot/commands/rows"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/loss"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/sql/effects"
 	"github.com/dbbot/dbbot/ops/sql/script"
 )
 
@@ -33,6 +36,7 @@ func (t Tools) readChanges(ctx context.Context, database string, since time.Time
 		return nil, err
 	}
 
+	readFolder := sync.OnceValue(func() folder { return t.readFolder(ctx, database) })
 	for _, r := range recent {
 		change := loss.Change{At: r.EndedAt}
 		if r.State == approval.Running {
@@ -41,13 +45,14 @@ func (t Tools) readChanges(ctx context.Context, database string, since time.Time
 			continue
 		}
 
-		change.MayRemove = t.judgeRequest(ctx, r)
+		change.MayRemove = judgeRequest(r, readFolder)
 		if counted := requests.ReadResult(r).Rows; counted != nil {
 			change.Counted.Deleted = counted.Deleted
-			if change.MayRemove.Rows {
+			if change.MayRemove.Rows || len(change.MayRemove.Removals) > 0 {
 				change.Counted.MaybeDeleted = counted.MaybeDeleted
 			}
 			change.MayRemove.Rows = false
+			change.MayRemove.Removals = nil
 		} else if r.State == approval.Succeeded || r.State == approval.Interrupted {
 			change.MayReturnRows = slices.Contains(returningCommands, r.Command)
 		}
@@ -64,82 +69,107 @@ var returningCommands = []string{
 	command.RestoreRowsInfo.Path, command.UndoInfo.Path, command.MigrateDownInfo.Path,
 }
 
-func (t Tools) judgeRequest(ctx context.Context, r approval.Request) loss.Approved {
+func judgeRequest(r approval.Request, readFolder func() folder) loss.Approved {
 	switch r.Command {
-	case command.RestoreOverInfo.Path, command.RestoreUndoInfo.Path, command.RewindLiveInfo.Path,
-		command.MigrateDownInfo.Path, command.MigrateGotoInfo.Path:
+	case command.RestoreOverInfo.Path, command.RestoreUndoInfo.Path, command.RewindLiveInfo.Path:
 		return loss.Approved{Rows: true, History: true, Privileges: true}
+	case command.MigrateDownInfo.Path, command.MigrateGotoInfo.Path:
+		return readFolder().judgeMigrations(r).Add(loss.Approved{History: true, Privileges: true})
 	case command.MigrateForceInfo.Path, command.MigrateResolveInfo.Path:
 		return loss.Approved{History: true}
 	case command.UndoInfo.Path:
 		return loss.Approved{Rows: true, Privileges: true}
 	case command.MigrateUpInfo.Path:
-		return t.judgeMigrations(ctx, r)
+		return readFolder().judgeMigrations(r)
 	case command.RunInfo.Path:
-		approved := judgeSQL([]byte(rows.ReadPlannedSQL(r)))
-		approved.History = approved.Rows && r.Risk == ops.RiskDestroy
+		approved := readFolder().judgeSQL(script.ParseCommittedAtEnd([]byte(rows.ReadPlannedSQL(r))))
+		approved.History = len(approved.Removals) > 0 && r.Risk == ops.RiskDestroy
 		return approved
 	}
 
 	return loss.Approved{}
 }
 
-// judgeMigrations reads the files, because tests often run just after a harmless migration.
-func (t Tools) judgeMigrations(ctx context.Context, r approval.Request) (all loss.Approved) {
-	var plan migrations.MigrationPlan
-	if err := json.Unmarshal(r.Plan, &plan); err != nil {
-		return unknownEffect
-	}
-
-	files := migrations.ReadFolderForStatus(ctx, t.Databases[r.Target.Database].Migrations)
-	for _, step := range plan.Steps {
-		m, _ := ops.Find(files.Set.Migrations, func(m migrate.Migration) bool { return m.Name == step.Name })
-		if m.Up == nil || m.Up.Sum != step.Sum {
-			return unknownEffect
-		}
-
-		all = all.Add(judgeSQL(m.Up.SQL))
-	}
-
-	return all
+// folder has the migrations of a database, and a reader that knows the functions that they create.
+type folder struct {
+	files  []migrate.Migration
+	reader *effects.Reader
 }
 
-// unknownEffect is that of SQL that dbbot cannot read.
-var unknownEffect = loss.Approved{Rows: true, Privileges: true}
+func (t Tools) readFolder(ctx context.Context, database string) folder {
+	reader := effects.NewReader(nil)
+	files := migrations.ReadFolderForStatus(ctx, t.Databases[database].Migrations).Set.Migrations
+	for _, m := range files {
+		if m.Up != nil && functionWord.Match(m.Up.SQL) {
+			reader.ReadFile(m.Name, m.Up.Parse())
+		}
+	}
+	return folder{files: files, reader: reader}
+}
 
 var (
-	deletingTags = []string{"DELETE", "MERGE", "TRUNCATE", "TRUNCATE TABLE", "DROP TABLE", "DROP SCHEMA", "DROP OWNED"}
-	callingTags  = []string{"DO", "CALL", "SELECT"}
+	functionWord = lazyregexp.New(`(?i)\b(function|procedure)\b`)
+	removalWord  = lazyregexp.New(`(?i)\b(delete\s+from|truncate|drop\s+table)\b`)
 )
 
-func judgeSQL(sql []byte) (all loss.Approved) {
-	parsed := script.ParseCommittedAtEnd(sql)
-	if len(parsed.Statements) == 0 {
-		return unknownEffect
+// judgeMigrations reads the files, because tests often run just after a harmless migration. A file that dbbot no longer
+// has explains no rows.
+func (f folder) judgeMigrations(r approval.Request) (all loss.Approved) {
+	var plan migrations.MigrationPlan
+	if err := json.Unmarshal(r.Plan, &plan); err != nil {
+		return loss.Approved{Privileges: true}
 	}
 
-	for _, s := range parsed.Statements {
-		if slices.Contains(callingTags, s.Tag) {
-			return unknownEffect
+	for _, step := range plan.Steps {
+		m, _ := ops.Find(f.files, func(m migrate.Migration) bool { return m.Name == step.Name })
+		file := migrate.Step{Migration: m, Down: step.Down}.File()
+		switch {
+		case file != nil && file.Sum == step.Sum:
+			all = all.Add(f.judgeSQL(file.Parse()))
+		case step.Down && m.Up != nil: // a generated file removes what the migration has added
+			for _, e := range f.reader.ReadFile(m.Name, m.Up.Parse()) {
+				if e.IsOfRelation() && e.Is(effects.Create, effects.Insert, effects.Rename) {
+					all.Removals = append(all.Removals, loss.Removal{Table: e.Table.GetRelname(), IsDelete: true})
+				}
+			}
+		default:
+			all.Privileges = true
 		}
-
-		all = all.Add(loss.Approved{Rows: mayRemoveRows(s), Privileges: s.ChangesPrivileges()})
 	}
-
 	return all
 }
 
-func mayRemoveRows(s script.Statement) bool {
-	for _, c := range s.Node.GetAlterTableStmt().GetCmds() {
-		if c.GetAlterTableCmd().GetDef().GetPartitionCmd() != nil {
-			return true
-		}
+func (f folder) judgeSQL(file script.Script) (approved loss.Approved) {
+	for _, s := range file.Statements {
+		changesPrivileges := slices.ContainsFunc(s.ExecutedStatements(), script.Statement.ChangesPrivileges)
+		approved.Privileges = approved.Privileges || changesPrivileges
+	}
+	for _, e := range f.reader.ReadFile("", file) {
+		approved.Removals = append(approved.Removals, listRemovals(e)...)
+		approved.Privileges = approved.Privileges || e.Is(effects.Unknown) || (e.IsInCode && e.ChangesTableRules())
+	}
+	return approved
+}
+
+// listRemovals lets unreadable code explain only the tables that it names, because a missed loss is worse than an alarm.
+func listRemovals(e effects.Effect) []loss.Removal {
+	replacesObject := e.Is(effects.Drop, effects.Rename)
+	removal := loss.Removal{
+		Schema:           e.Table.GetSchemaname(),
+		Table:            e.Table.GetRelname(),
+		IsDelete:         e.Is(effects.Delete),
+		TruncatesCascade: e.Is(effects.Truncate) && e.Cascades,
 	}
 
-	mayMoveRows := s.Node.GetInsertStmt().GetWithClause() != nil
-	rename := s.Node.GetRenameStmt()
-	renamesPartOfTable := rename.GetRelation() != nil && rename.GetSubname() != "" // such as a column
-	mayRenameTable := rename != nil && !renamesPartOfTable && s.Tag != "ALTER INDEX"
-	mayReplaceTable := mayRenameTable || s.Node.GetAlterObjectSchemaStmt() != nil
-	return mayMoveRows || mayReplaceTable || slices.Contains(deletingTags, s.Tag)
+	switch partition := e.Node.GetPartitionCmd().GetName(); {
+	case e.Is(effects.Delete, effects.Truncate), replacesObject && e.IsOfRelation():
+		return []loss.Removal{removal}
+	case partition != nil:
+		return []loss.Removal{removal, {Schema: partition.GetSchemaname(), Table: partition.GetRelname()}}
+	case replacesObject && e.Object == effects.Schema:
+		return []loss.Removal{{Schema: e.Name}}
+	case e.Is(effects.Unknown) && removalWord.MatchString(e.Code):
+		return ops.Map(e.ListWords(), func(word string) loss.Removal { return loss.Removal{Table: word, IsDelete: true} })
+	}
+	return nil
 }

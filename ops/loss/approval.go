@@ -1,6 +1,9 @@
 package loss
 
 import (
+	"cmp"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
@@ -8,11 +11,42 @@ import (
 
 // Approved says what approved requests can have removed without counting it.
 type Approved struct {
-	Rows, History, Privileges bool
+	Rows                bool // of any table, as by a restore
+	Removals            []Removal
+	History, Privileges bool
 }
 
 func (a Approved) Add(b Approved) Approved {
-	return Approved{Rows: a.Rows || b.Rows, History: a.History || b.History, Privileges: a.Privileges || b.Privileges}
+	return Approved{
+		Rows:       a.Rows || b.Rows,
+		Removals:   slices.Concat(a.Removals, b.Removals),
+		History:    a.History || b.History,
+		Privileges: a.Privileges || b.Privileges,
+	}
+}
+
+// Removal names the tables that a statement can have emptied, dropped or replaced.
+type Removal struct {
+	Schema, Table string // an empty one stands for any
+
+	// These say which foreign keys pass it on: those with ON DELETE CASCADE, or all.
+	IsDelete, TruncatesCascade bool
+}
+
+func (r Removal) hasTable(name TableName) bool {
+	schema, table, _ := strings.Cut(string(name), ".")
+	return cmp.Or(r.Schema, schema) == schema && cmp.Or(r.Table, table) == table
+}
+
+// mayHaveEmptied takes a zero estimate for a dropped table.
+func (a Approved) mayHaveEmptied(table TableName, estimate Estimate) bool {
+	names := append(ops.Map(estimate.Relatives, ParseTableName), table)
+	return a.Rows || slices.ContainsFunc(a.Removals, func(r Removal) bool {
+		passesOn := func(key Reference) bool {
+			return r.hasTable(ParseTableName(key.SQLName)) && (r.TruncatesCascade || (r.IsDelete && key.Cascades))
+		}
+		return slices.ContainsFunc(names, r.hasTable) || slices.ContainsFunc(estimate.Referenced, passesOn)
+	})
 }
 
 // Change is what an approved request has done to the data.
@@ -39,7 +73,7 @@ func (c Changes) SumApproved() (all Approved) {
 //
 // Of counted rows, only the few that an application deletes meanwhile may be unexplained. A far larger deletion
 // explains nothing, because most of its rows were not among the counted ones. Of estimated rows, half are enough, and
-// so is a request that has not counted its rows.
+// so is a request that has not counted its rows, if it can have removed those of this table.
 func (c Changes) explain(lost LostTable, estimate *Estimate) bool {
 	names := []TableName{lost.Name}
 	if estimate != nil {
@@ -59,7 +93,7 @@ func (c Changes) explain(lost LostTable, estimate *Estimate) bool {
 
 	missing := lost.RowsBefore - lost.Rows
 	switch {
-	case estimate != nil && c.SumApproved().Rows:
+	case estimate != nil && c.SumApproved().mayHaveEmptied(lost.Name, *estimate):
 		return true
 	case lost.IsDropped:
 		return false

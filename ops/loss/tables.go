@@ -27,6 +27,14 @@ type Estimate struct {
 
 	// Relatives has the SQL names of the partitions and parents through which rows may have been deleted.
 	Relatives []string `json:"relatives"`
+
+	Referenced []Reference `json:"referenced"`
+}
+
+// Reference is a table to which a chain of foreign keys leads.
+type Reference struct {
+	SQLName  string `json:"name"`
+	Cascades bool   `json:"cascades"` // each key has ON DELETE CASCADE
 }
 
 func (e Estimate) isWorthWatching() bool {

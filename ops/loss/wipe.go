@@ -124,8 +124,9 @@ func (c Contents) forgetExplained(now Reading) Contents {
 		wasThereBefore := now.Watched == nil || !table.GoodAt.Before(c.HistoryGoodAt)
 		return now.describeLoss(table).IsDropped && hasMigrated && wasThereBefore
 	}
-	if now.Watched != nil && !approved.Rows {
-		c.Dropped = DroppedTables{Tool: tool, Tables: ops.Filter(c.Tables, wasDropped)}
+	if now.Watched != nil {
+		needsNotice := func(table Table) bool { return wasDropped(table) && !now.wasDeletedByRequests(table) }
+		c.Dropped = DroppedTables{Tool: tool, Tables: ops.Filter(c.Tables, needsNotice)}
 	}
 
 	c.Tables = slices.DeleteFunc(slices.Clone(c.Tables), func(table Table) bool {

@@ -5,7 +5,7 @@ WITH estimate AS MATERIALIZED (
     sum(greatest(pg_stat_get_live_tuples(c.oid), c.reltuples::bigint - pg_stat_get_tuples_deleted(c.oid))) AS rows,
     sum(pg_stat_get_tuples_inserted(c.oid)) AS inserted,
     sum(c.relfilenode::bigint) || '/' || sum(pg_stat_get_tuples_deleted(c.oid)) AS revision,
-    array_agg(c.oid) FILTER (WHERE pg_stat_get_tuples_deleted(c.oid) > 0) AS shrunk_parts
+    array_agg(c.oid) FILTER (WHERE pg_stat_get_tuples_deleted(c.oid) > 0 OR c.reltuples <= 0) AS shrunk_parts
   FROM pg_class c
   JOIN pg_namespace n ON n.oid = c.relnamespace
   WHERE c.relkind = 'r'
@@ -24,7 +24,18 @@ FROM (
       SELECT DISTINCT relative::regclass::text
       FROM pg_inherits, unnest(ARRAY[inhrelid, inhparent]) relative
       WHERE inhrelid = ANY (shrunk_parts) AND relative <> estimate.oid
-    ) AS relatives
+    ) AS relatives,
+    ARRAY(
+      WITH RECURSIVE chain (relid, cascades) AS (
+        SELECT estimate.oid, true
+        UNION
+        SELECT confrelid, cascades AND confdeltype = 'c'
+        FROM chain JOIN pg_constraint ON conrelid = relid AND contype = 'f' AND conparentid = 0
+      )
+      SELECT json_build_object('name', relid::regclass::text, 'cascades', cascades)
+      FROM chain
+      WHERE relid <> estimate.oid
+    ) AS referenced
   FROM estimate
   WHERE oid IN (SELECT oid FROM largest) OR $1::jsonb ?| ARRAY[oid::text, oid::regclass::text]
 ) t
