@@ -1,6 +1,7 @@
 package reverse
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -11,7 +12,6 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
-	"github.com/dbbot/dbbot/ops/sql/sqltree"
 	"github.com/dbbot/dbbot/ops/tablerows"
 	"github.com/dbbot/dbbot/ops/toolhistory"
 )
@@ -23,17 +23,18 @@ const (
 	maxAttemptsWithEarlierLocks = 8
 )
 
-// Recorder follows one file through the real run, as an apply.Observer. No failure of its own stops the file.
+// Recorder follows one file through the real run, as an apply.Observer. Its failures stop the file only after Promise.
 type Recorder struct {
 	saver
-	previous *Recorder // of the file before; may be nil
-	history  toolhistory.TableName
+	history toolhistory.TableName
+	store   func(context.Context, *Reverse) error // nil unless the undo was promised
 
-	before, after Reading
-	attempts      int
-	isSaving      bool  // in the current attempt
-	failure       error // why the reverse is not kept
-	isKept        bool
+	before    Reading
+	isChecked bool // the file has changed the objects as in the copy
+	attempts  int
+	isSaving  bool  // in the current attempt
+	failure   error // why the reverse is not kept
+	isKept    bool
 }
 
 // NewRecorders returns a recorder for each reverse of the set, and nil for the other steps.
@@ -45,9 +46,6 @@ func NewRecorders(set Set, request int64, requestedAt time.Time) []*Recorder {
 		}
 		table := tablerows.NewMigrationUndoTable(request, requestedAt, step)
 		recorders[step] = &Recorder{saver: saver{Reverse: r.clone(), table: table}}
-		if step > 0 {
-			recorders[step].previous = recorders[step-1]
-		}
 	}
 	return recorders
 }
@@ -67,18 +65,12 @@ func (r *Recorder) Result() (*Reverse, error) {
 func (r *Recorder) History() toolhistory.TableName { return r.history }
 
 // BeforeFile checks that the database has the objects of the copy.
-func (r *Recorder) BeforeFile(ctx context.Context, conn *pgx.Conn, history toolhistory.TableName) {
+func (r *Recorder) BeforeFile(ctx context.Context, conn *pgx.Conn, history toolhistory.TableName) error {
 	r.history = history
-	if r.previous != nil && r.previous.after != nil {
-		r.before = r.previous.after
-		r.previous.after = nil
-	} else {
-		r.before, r.failure = ReadSums(ctx, conn, history)
-	}
-
-	if r.failure == nil {
+	if r.before, r.failure = r.readUnlockedSums(ctx, conn); r.failure == nil {
 		r.failure = explainDifference(r.findDifference(r.before, r.Before, nil))
 	}
+	return r.keepPromise(ctx, !r.savesValues())
 }
 
 func explainDifference(key string) error {
@@ -101,11 +93,11 @@ func (r *Recorder) BeginSaving(ctx context.Context, tx *pgx.Conn, resetSQL strin
 
 	r.isSaving = false
 	if r.failure != nil {
-		return nil
+		return r.keepPromise(ctx, false)
 	}
 	err := r.runUnderSavepoint(ctx, tx, resetSQL, r.begin)
 	r.isSaving = err == nil && r.failure == nil
-	return err
+	return cmp.Or(err, r.keepPromise(ctx, false))
 }
 
 // ListTablesToLock returns the tables whose writers the saving would wait for.
@@ -124,14 +116,17 @@ func (r *Recorder) SkipSaving() {
 // FinishSaving runs before the commit. It returns an error only if the commit must not follow.
 func (r *Recorder) FinishSaving(ctx context.Context, tx *pgx.Conn, resetSQL string) error {
 	if !r.isSaving || (!r.MayWrite && len(r.Tables) == 0) {
-		return nil
+		return r.checkBeforeCommit(ctx, tx, resetSQL)
 	}
 
 	// Deferred triggers may write. Their errors are the file's own, and they need its settings.
 	if err := connect.ExecScript(ctx, tx, runDeferredSQL, resetSQL); err != nil {
 		return err
 	}
-	return r.runUnderSavepoint(ctx, tx, resetSQL, r.finish)
+	if err := r.runUnderSavepoint(ctx, tx, resetSQL, r.finish); err != nil {
+		return err
+	}
+	return r.checkBeforeCommit(ctx, tx, resetSQL)
 }
 
 // runUnderSavepoint returns only conflicts of locks, and errors that have ended the session.
@@ -165,32 +160,15 @@ func describeCode(err error) string {
 	return "."
 }
 
-// AfterFile checks that the committed file has changed the same objects as in the copy, and in the same way.
+// AfterFile completes the reverse of a committed file.
 func (r *Recorder) AfterFile(ctx context.Context, conn *pgx.Conn) {
-	if r.failure == nil {
-		r.failure = r.checkResult(ctx, conn)
+	if r.failure == nil && !r.isChecked {
+		after, err := r.readUnlockedSums(ctx, conn)
+		r.failure = cmp.Or(err, r.checkResult(after))
+	}
+	if r.failure == nil && len(r.Tables) > 0 {
+		r.failure = r.summarize(ctx, conn)
 	}
 	r.before = nil
 	r.isKept = r.failure == nil
-}
-
-func (r *Recorder) checkResult(ctx context.Context, conn *pgx.Conn) (err error) {
-	if r.after, err = ReadSums(ctx, conn, r.history); err != nil {
-		return err
-	}
-	if err := explainDifference(r.findDifference(r.after, r.After, nil)); err != nil {
-		return err
-	}
-
-	historySchemaKey := "SCHEMA " + sqltree.QuoteIdentifier(r.history.Schema) // the first file of a database creates it
-	for _, key := range listChangedKeys(r.before, r.after) {
-		if _, isExpected := r.After[key]; !isExpected && key != historySchemaKey {
-			return explainDifference(key)
-		}
-	}
-
-	if len(r.Tables) == 0 {
-		return nil
-	}
-	return r.summarize(ctx, conn)
 }

@@ -64,13 +64,13 @@ type File struct {
 
 	WrittenTables   []uint32 // OIDs
 	ExclusiveTables []uint32 // the file blocks their readers
-	HasDownFile     bool     // it needs no reverse, but the copy must get past it
+	HasDownFile     bool     // it gets no reverse, but the copy must get past it
 	IsLast          bool     // nothing has changed the copy since the file
 }
 
 // Set has the reverses of a run's files. An undo goes newest first, so no file before an obstacle has one.
 type Set struct {
-	Reverses []*Reverse // by step; nil for a file with a down file, and for those up to the obstacle
+	Reverses []*Reverse // by step; nil up to the obstacle, and for a file that only its down file can undo
 	Obstacle *Obstacle  // nil if all files can be undone
 }
 
@@ -191,6 +191,9 @@ func (r *Reverse) findDifference(reading Reading, expected, ignored map[string]s
 // skipBodiesSQL lets a function return before the tables that it uses, as pg_dump does.
 const skipBodiesSQL = "SET LOCAL check_function_bodies = off"
 
+// allowStorageDeletionSQL gets past a trigger of Supabase's Storage, which refuses every other DELETE.
+const allowStorageDeletionSQL = "SET LOCAL storage.allow_delete_query = 'true'"
+
 // FormatSchemaSQL returns the reverse without its values.
 func (r *Reverse) FormatSchemaSQL() string { return r.formatSQL(nil, nil) }
 
@@ -209,6 +212,10 @@ func (r *Reverse) formatSQL(values, afterLast []string) string {
 	}
 	if slices.ContainsFunc(r.CreatedKeys, createsFunction) {
 		statements = slices.Insert(statements, 0, skipBodiesSQL)
+	}
+	addsToStorage := func(t SavedTable) bool { return strings.HasPrefix(t.Name, "storage.") && t.Inserted > 0 }
+	if slices.ContainsFunc(r.Tables, addsToStorage) {
+		statements = slices.Insert(statements, 0, allowStorageDeletionSQL)
 	}
 	return joinMapped(statements, "", func(sql string) string { return sql + ";\n" })
 }

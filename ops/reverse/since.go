@@ -66,7 +66,7 @@ func ReadLaterWrites(
 }
 
 func checkUnchanged(ctx context.Context, tx *pgx.Conn, history toolhistory.TableName, reverses []*Reverse) error {
-	present, err := ReadSums(ctx, tx, history)
+	present, err := ReadSums(ctx, tx, history, reverses...)
 	if err != nil {
 		return err
 	}
@@ -115,7 +115,7 @@ func FindRemainingDifference(
 	history toolhistory.TableName, reverses []*Reverse,
 ) func(context.Context, *pgx.Conn) (string, error) {
 	return func(ctx context.Context, tx *pgx.Conn) (string, error) {
-		present, err := ReadSums(ctx, tx, history)
+		present, err := ReadSums(ctx, tx, history, reverses...)
 		if err != nil {
 			return "", err
 		}

@@ -14,8 +14,9 @@ import (
 
 // Observer follows a file in the run's own session, to prepare its undo.
 type Observer interface {
-	// BeforeFile and AfterFile run outside a transaction. AfterFile follows only a file that has finished.
-	BeforeFile(ctx context.Context, conn *pgx.Conn, history migrate.HistoryTable)
+	// BeforeFile and AfterFile run outside a transaction. After an error, the file does not begin. AfterFile follows
+	// only a file that has finished.
+	BeforeFile(ctx context.Context, conn *pgx.Conn, history migrate.HistoryTable) error
 	AfterFile(ctx context.Context, conn *pgx.Conn)
 
 	// BeginSaving and FinishSaving surround the statements of a file that is one transaction, at each attempt. Their
@@ -66,7 +67,9 @@ func (r *run) runObservedStep(ctx context.Context, stepIndex int, p PreparedStep
 	if err := r.exec(ctx, resetSettingsSQL+r.durableSettingsSQL()); err != nil {
 		return r.ExplainReadError(err)
 	}
-	p.Observer.BeforeFile(ctx, r.conn, r.HistoryTable())
+	if err := p.Observer.BeforeFile(ctx, r.conn, r.HistoryTable()); err != nil {
+		return r.rollBackAndReport(ctx, p, Failure{InRecord: true}, err)
+	}
 	if err := r.runStep(ctx, stepIndex, p); err != nil {
 		return err
 	}
