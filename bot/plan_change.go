@@ -9,7 +9,7 @@ import (
 )
 
 func (c *changeRequest) planChange() (command.PlannedChange[json.RawMessage], error) {
-	timeoutText := fmt.Sprintf("“%s” could not be planned in time. No request was created.", c.call.Name())
+	timeoutText := fmt.Sprintf("“%s” could not be planned in time. No request was created.", c.call.Path)
 	return runWithDeadline(c.interaction, timeoutText, func() (command.PlannedChange[json.RawMessage], error) {
 		return c.call.Change.Plan(c.ctx)
 	})

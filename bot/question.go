@@ -180,7 +180,7 @@ func (i *interaction) runQuestion(call command.BoundCall, asker command.Asker, t
 	defer i.showProgress(asker.PartialAnswer, answer.Textf("%s %s. The answer follows.", WaitingText, activity))()
 
 	read := func() (answer.View, error) { return call.Answer(i.ctx, asker, targets) }
-	view, err := runWithDeadline(i, fmt.Sprintf("“%s” did not answer in time.", call.Name()), read)
+	view, err := runWithDeadline(i, fmt.Sprintf("“%s” did not answer in time.", call.Path), read)
 	if errors.Is(err, query.ErrStatement) { // the log leaves out such errors, which can contain values
 		return view, &outcomeError{outcomeMisunderstood, err}
 	}

@@ -45,7 +45,7 @@ var askedFacts = map[string]askedFact{
 	"agent revoke":    {args: "abc", pattern: `abc`},
 	"audit":           {pattern: `#42`},
 	"audit approvals": {pattern: `Nobody approved a request in the last 31 days`},
-	"backup before":   {args: "2h orders", pattern: `orders-20261123-030000-7f3a|2026-11-23 03:00`},
+	"restore":         {args: "2h orders", pattern: `orders-20261123-030000-7f3a|2026-11-23 03:00`},
 	"backup list":     {pattern: `6 h|2026-11-23 03:00`},
 	"backup schedule": {pattern: `2026-11-24 03:00|18 h`},
 	"backup show":     {args: "orders", pattern: `348 MB`},

@@ -43,7 +43,7 @@ func (t Tools) helpView(
 	i := slices.IndexFunc(commands, func(c command.CommandInfo) bool { return c.Path == wanted })
 	if i < 0 {
 		return commandListView(ops.Filter(commands, func(c command.CommandInfo) bool {
-			return strings.HasPrefix(c.Path, wanted+" ") || strings.HasPrefix(c.Name()+" ", wanted+" ")
+			return strings.HasPrefix(c.Path, wanted+" ")
 		}))
 	}
 
@@ -61,9 +61,8 @@ func (t Tools) helpView(
 func commandsInChapter(title string, commands []command.CommandInfo) []command.CommandInfo {
 	chapter := ops.Filter(commands, func(c command.CommandInfo) bool { return c.Chapter == title })
 	slices.SortStableFunc(chapter, func(a, b command.CommandInfo) int {
-		firstWordA, _, _ := strings.Cut(a.Name(), " ")
-		firstWordB, _, _ := strings.Cut(b.Name(), " ")
-		return cmp.Or(cmp.Compare(firstWordA, firstWordB), cmp.Compare(slices.Index(ops.Risks(), a.Risk), slices.Index(ops.Risks(), b.Risk)))
+		riskOrder := cmp.Compare(slices.Index(ops.Risks(), a.Risk), slices.Index(ops.Risks(), b.Risk))
+		return cmp.Or(cmp.Compare(a.FirstWord(), b.FirstWord()), riskOrder)
 	})
 	return chapter
 }
@@ -80,7 +79,7 @@ func (t Tools) mainCommandsShort(ctx context.Context, commands []command.Command
 
 	for _, title := range command.HelpChapters {
 		names := ops.Map(commandsInChapter(title, main), func(c command.CommandInfo) answer.Text {
-			return answer.Text{answer.LiteralSpan(c.Name())}
+			return answer.Text{answer.LiteralSpan(c.Path)}
 		})
 		if len(names) > 0 {
 			short.AddParagraph(ops.NoSeverity, answer.Text{answer.StrongSpan(title)}, answer.JoinTexts(" · ", names...))

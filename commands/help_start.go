@@ -87,12 +87,12 @@ var exampleStatements = map[string]string{command.QueryInfo.Path: "SELECT …", 
 func (t Tools) formatExample(asker command.Asker, about command.CommandInfo) (_ string, ok bool) {
 	target, ok := ops.Find(t.Targets, func(target ops.Target) bool { return t.isOffered(asker, about, target) })
 	if !ok {
-		return about.Name(), about.Path == command.WhoamiInfo.Path // it tells why the asker can read nothing
+		return about.Path, about.Path == command.WhoamiInfo.Path // it tells why the asker can read nothing
 	}
 
 	switch apps := command.FindAppsOfDatabase(t.Apps, target); {
 	case exampleStatements[about.Path] != "":
-		return about.Name() + " " + exampleStatements[about.Path] + " " + command.QuoteArg(target.Database), true
+		return about.Path + " " + exampleStatements[about.Path] + " " + command.QuoteArg(target.Database), true
 	case about.HasArg(command.AppArg) && len(apps) > 0:
 		return command.FormatCall(about.AppCall(apps[0].Name)), true
 	case about.HasArg(command.DatabaseArg) && about.Path != command.AuditInfo.Path:

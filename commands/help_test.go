@@ -104,11 +104,11 @@ func TestHelpHidesWhatIsNotConfigured(t *testing.T) {
 }
 
 func TestHelpForLostDataNamesAllWaysToRestore(t *testing.T) {
-	page := Ask(t, fullyConfiguredTools(), Ana, "help backup before").FormatText()
+	page := Ask(t, fullyConfiguredTools(), Ana, "help restore").FormatText()
 
 	for _, about := range command.Catalog() {
-		subject, _, _ := strings.Cut(about.Path, " ")
-		if slices.Contains([]string{"restore", "rewind", "undo"}, subject) && !strings.Contains(page, about.Summary) {
+		isWayToRestore := slices.Contains([]string{"restore", "undo"}, about.FirstWord())
+		if isWayToRestore && about.Path != "restore" && !strings.Contains(page, about.Summary) {
 			t.Errorf("got\n%s\nwant %q", page, about.Path)
 		}
 	}

@@ -32,7 +32,7 @@ var incidentSentences = map[string][]string{
 	"connections": {"connection count maxed out", "all connections used up", "db connections exhausted", "too many clients", "pgbouncer full"},
 	"sizes":       {"db disk at 97%", "storage almost full", "ran out of disk"},
 	"slow":        {"queries super slow since the deploy", "one query takes 40 seconds", "slow queries on orders"},
-	"backup before": {
+	"restore": {
 		"dropped prod database", "I dropped the wrong table", "ran delete on prod instead of staging", "rm -rf'd the data directory on the wrong server",
 		"WHERE clause missing, all prices are 0 now", "truncate on prod instead of staging", "table users is empty!!", "all orders gone", "customers table empty after deploy",
 		"test suite ran against prod and deleted everything", "seed script wiped prod", "bring back yesterdays orders", "drizzle-kit push deleted columns", "our prod db got wiped by terraform destroy",

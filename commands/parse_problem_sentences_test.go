@@ -27,7 +27,7 @@ var problemSentences = map[string][]string{
 		"the button buy does nothing, customers can't order", "login broken for all", "hey customers cant log in can you check",
 		"check please nobody can check out", "tickets are coming in, people can't pay", "orders are not saved",
 	},
-	"backup before": {
+	"restore": {
 		"i deleted some orders by accident", "i deleted rows by mistake", "someone deleted customers", "I have deleted wrong customer", "oops i dropped the customers table",
 		"we removed all the products by mistake", "a colleague emptied the cart table", "i ran the wrong update", "ran delete without where on customers",
 		"i updated all prices by accident", "the intern truncated customers", "accidently deleted an order", "our script overwrote all addresses",
@@ -110,7 +110,7 @@ func TestLeadingCommandWinsOverProblemDescription(t *testing.T) {
 		"explain select * from customers reporting":      "explain reporting",
 		"explain orders select * from orders":            "explain orders",
 		"customers can't pay on reporting":               "status reporting",
-		"i deleted some orders by accident":              "backup before orders",
+		"i deleted some orders by accident":              "restore orders",
 		"migrate up orders -- customers can't check out": "migrate up orders",
 	})
 }

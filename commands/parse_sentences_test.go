@@ -92,7 +92,7 @@ func TestSentencesLeadToCommandAndDatabases(t *testing.T) {
 		"terminate session #4242 of orders, please": "terminate orders",
 		"payments are failing":                      "status orders reporting",
 		"explain the slow query on orders":          "slow orders",
-		"restore orders from yesterday":             "backup before orders",
+		"restore orders from yesterday":             "restore orders",
 		"kill all queries on orders":                "activity orders",
 	})
 }
@@ -207,14 +207,15 @@ func TestUnclearSentencesGetValidSuggestions(t *testing.T) {
 		"```select 1```":                       `query select 1 orders|query select 1 reporting`,
 		"delete from orders where id = 5 -- x": `run delete from orders where id = 5 orders|run delete from orders where id = 5 reporting|` +
 			"explain delete from orders where id = 5 orders|explain delete from orders where id = 5 reporting",
-		"migrate up oders":                  "migrate up orders",
-		"restore the last backup into copy": "restore last into copy orders|restore last into copy reporting",
-		"restore orders into copy":          "restore latest into copy orders",
-		"backup now orders before deploy":   "backup now orders",
-		"backup orders before the release":  "backup now orders",
-		"cancel the backup":                 "requests",
-		"undo my last delete":               "restore|requests mine",
-		"migrate up orders, it’s urgent":    "migrate status orders",
+		"migrate up oders": "migrate up orders",
+		"restore the last backup into copy": `restore last into "copy" orders|` +
+			`restore last into "copy" reporting`,
+		"restore orders into copy":         `restore latest into "copy" orders`,
+		"backup now orders before deploy":  "backup now orders",
+		"backup orders before the release": "backup now orders",
+		"cancel the backup":                "requests",
+		"undo my last delete":              "restore|requests mine",
+		"migrate up orders, it’s urgent":   "migrate status orders",
 	} {
 		for _, words := range expectSuggestions(t, c, line, want) {
 			if _, err := c.ParseLine(words); err != nil {
@@ -228,12 +229,13 @@ func TestClockTimesAndDatesAreOneArgument(t *testing.T) {
 	t.Parallel()
 	c := AllCommands(Tools{Targets: ShopTargets})
 	at3, _ := parse.ParseRecentClockTime("3am", time.Now())
-	words := expectSuggestions(t, c, "rewind live at 3am orders", "restore copy "+at3.Format(command.PointTimeFormat)+" orders")
+	words := expectSuggestions(t, c, "restore live at 3am orders",
+		"restore copy "+at3.Format(command.PointTimeFormat)+" orders")
 	if _, err := c.ParseLine(words[0]); err != nil {
 		t.Error(err)
 	}
-	call, err := c.ParseLine("rewind look 2026-12-20 02:15 orders")
-	if err != nil || FormatBoundCall(call) != `rewind look 2026-12-20T02:15 orders` {
+	call, err := c.ParseLine("restore copy 2026-12-20 02:15 orders")
+	if err != nil || FormatBoundCall(call) != `restore copy 2026-12-20T02:15 orders` {
 		t.Errorf("date and time: got %+v, %v, want one argument", call.Call, err)
 	}
 }

@@ -105,8 +105,8 @@ func TestTypedCommandStillReportsWrongArgument(t *testing.T) {
 func TestWordHelpDoesNotHideDescribedProblem(t *testing.T) {
 	t.Parallel()
 	expectCommands(t, map[string]string{
-		"i ran update without a where clause help": "backup before orders reporting",
-		"help i ran update without a where clause": "backup before orders reporting",
+		"i ran update without a where clause help": "restore orders reporting",
+		"help i ran update without a where clause": "restore orders reporting",
 		"help restore latest into copy":            "help",
 		"help me with migrate up":                  "help",
 	})

@@ -23,6 +23,24 @@ type CommandCall struct {
 	ComplaintDatabases []string `json:"about,omitempty"`
 }
 
+// FormerCommandPaths has the paths that versions up to 0.19 stored, by today's path.
+var FormerCommandPaths = map[string]string{
+	"restore":        "backup before",
+	"restore copy":   "rewind look",
+	"restore forget": "rewind forget",
+	"restore live":   "rewind live",
+}
+
+// RenameCommand returns today's path for a stored one.
+func RenameCommand(stored string) string {
+	for path, former := range FormerCommandPaths {
+		if former == stored {
+			return path
+		}
+	}
+	return stored
+}
+
 // Args maps the declared name of an argument to its value: a string, an int, or a []string for several databases.
 type Args map[string]any
 
@@ -53,6 +71,7 @@ func (c *CommandCall) UnmarshalJSON(data []byte) error {
 	if err := decoder.Decode((*plain)(c)); err != nil {
 		return err
 	}
+	c.Path = RenameCommand(c.Path)
 	for name, value := range c.Args {
 		exact, err := convertJSONArg(value)
 		if err != nil {

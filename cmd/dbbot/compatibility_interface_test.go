@@ -95,7 +95,7 @@ func TestMCPToolsAndArgumentsOfLastReleaseRemain(t *testing.T) {
 
 // questions are all questions that a terminal answers without an application, a provider or Redis.
 var questions = []string{
-	"activity", "audit", "audit approvals", "backup before 1h", "backup list", "backup schedule", "backup show", "bloat",
+	"activity", "audit", "audit approvals", "restore 1h", "backup list", "backup schedule", "backup show", "bloat",
 	"cause deadlock detected", "check", "connections", "diagnose", "explain `SELECT * FROM orders` shop", "extensions",
 	"help", "help status", "indexes", "locks", "migrate history shop", "migrate plan shop", "migrate status shop", "ping",
 	"replication", "request 1", "requests all", "settings", "setup shop", "sizes", "slow", "status", "tables shop",
@@ -214,8 +214,12 @@ func addJSONNames(names nameSet, path string, value any) {
 func TestRenamedKeyOrIDChangesJSONNames(t *testing.T) {
 	t.Parallel()
 	want := nameSet{
-		"": true, ".sections": true, ".sections[]": true, ".sections[].verdict": true,
-		".sections[].id": true, `.sections[].id="locks"`: true,
+		"":                       true,
+		".sections":              true,
+		".sections[]":            true,
+		".sections[].verdict":    true,
+		".sections[].id":         true,
+		`.sections[].id="locks"`: true,
 	}
 	if got := parseJSONNames(t, `{"sections": [{"id": "locks"}, {"verdict": "good"}]}`); !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)

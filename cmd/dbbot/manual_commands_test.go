@@ -102,7 +102,7 @@ func newCommandChecker() commandChecker {
 	}
 
 	for _, about := range checker.setsByDatabase[defaultExampleDatabase].Commands() {
-		checker.names = append(checker.names, "/db "+about.Name())
+		checker.names = append(checker.names, "/db "+about.Path)
 	}
 	for path := range cli.CompletionWords(&commandLine{}, "dbbot") {
 		checker.names = append(checker.names, "dbbot "+path)

@@ -75,8 +75,12 @@ const unknownID = "unknown"
 
 func MarshalDocument(v View) ([]byte, error) {
 	d := Document{
-		Title: v.Title, Headline: v.FirstAnswer().Title, Severity: v.Verdict(),
-		Lead: v.Lead.String(), Notes: FormatTexts(v.Notes), NotChecked: v.NotChecked,
+		Title:      v.Title,
+		Headline:   v.FirstAnswer().Title,
+		Severity:   v.Verdict(),
+		Lead:       v.Lead.String(),
+		Notes:      FormatTexts(v.Notes),
+		NotChecked: v.NotChecked,
 	}
 	for _, part := range v.Parts {
 		switch {

@@ -17,9 +17,9 @@ func ButtonName(path string) string {
 	return cmp.Or(info.ButtonText, "Request "+path)
 }
 
-// CallButton builds a button that runs a call. Its id is the call with its path.
+// CallButton builds a button that runs a call. Its id is the call.
 func CallButton(call ops.CommandCall) answer.Button {
-	return answer.Button{Name: ButtonName(call.Path), ID: FindInfo(call.Path).UsePath(FormatCall(call)), Call: call}
+	return answer.Button{Name: ButtonName(call.Path), ID: FormatCall(call), Call: call}
 }
 
 // Button builds a button that runs the command for the database that its message is about.

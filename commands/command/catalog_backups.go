@@ -30,10 +30,13 @@ var RewindPointArg = Arg{
 }
 
 var BackupBeforeInfo = declare(CommandInfo{
-	Path: "backup before", Spelling: "restore", Chapter: "Restoring", Risk: ops.RiskRead, ButtonText: "Find lost data",
-	Summary: "where deleted rows may still exist, and how to restore them",
-	Example: "restore 1h shop",
-	Needs:   NeedsBackupsOrProvider,
+	Path:       "restore",
+	Chapter:    "Restoring",
+	Risk:       ops.RiskRead,
+	ButtonText: "Find lost data",
+	Summary:    "where deleted rows may still exist, and how to restore them",
+	Example:    "restore 1h shop",
+	Needs:      NeedsBackupsOrProvider,
 	Args: []Arg{
 		AgoArg,
 		{
@@ -159,7 +162,10 @@ var RestoreUndoInfo = declare(CommandInfo{
 })
 
 var RewindForgetInfo = declare(CommandInfo{
-	Path: "rewind forget", Spelling: "restore forget", Chapter: "Back in time", Risk: ops.RiskOperate, Needs: NeedsBackupsOrProvider,
+	Path:       "restore forget",
+	Chapter:    "Back in time",
+	Risk:       ops.RiskOperate,
+	Needs:      NeedsBackupsOrProvider,
 	HelpParent: BackupBeforeInfo.Path,
 	Summary:    "delete a temporary copy before its day is over",
 	ButtonText: "Delete copy",
@@ -171,7 +177,10 @@ var RewindForgetInfo = declare(CommandInfo{
 })
 
 var RewindLiveInfo = declare(CommandInfo{
-	Path: "rewind live", Spelling: "restore live", Chapter: "Back in time", Risk: ops.RiskDestroy, Needs: NeedsProvider,
+	Path:       "restore live",
+	Chapter:    "Back in time",
+	Risk:       ops.RiskDestroy,
+	Needs:      NeedsProvider,
 	HelpParent: BackupBeforeInfo.Path,
 	Summary:    "replace all live data with earlier data, and keep a copy or backup",
 	ButtonText: "Replace data",
@@ -193,7 +202,10 @@ const CopiedTablesArg = "tables"
 const ReplacedCopyArg = "replace"
 
 var RewindLookInfo = declare(CommandInfo{
-	Path: "rewind look", Spelling: "restore copy", Chapter: "Back in time", Risk: ops.RiskOperate, Needs: NeedsBackupsOrProvider,
+	Path:       "restore copy",
+	Chapter:    "Back in time",
+	Risk:       ops.RiskOperate,
+	Needs:      NeedsBackupsOrProvider,
 	HelpParent: BackupBeforeInfo.Path,
 	Summary:    "restore earlier data to a temporary copy, for one day",
 	ButtonText: ViewPastDataButtonName,

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -18,7 +17,6 @@ import (
 // catalogue are derived from this declaration.
 type CommandInfo struct {
 	Path          string // the words after /db, for example "migrate up"
-	Spelling      string // replaces the path in messages; people can type both
 	Chapter       string // the chapter of /db help that lists the command: one of HelpChapters
 	HelpParent    string // the path of a more important command: the short list shows only that, and its page names this one
 	ArgInsidePath bool   // the first argument follows the path's first word: "restore <id> into <name>"
@@ -33,17 +31,11 @@ type CommandInfo struct {
 	OnlyInSlack   bool     // neither terminals nor coding agents may use it
 }
 
-// Name returns the command as messages write it.
-func (c CommandInfo) Name() string { return cmp.Or(c.Spelling, c.Path) }
-
 // FirstWord returns the word with which the path begins. Related commands share it.
 func (c CommandInfo) FirstWord() string {
 	word, _, _ := strings.Cut(c.Path, " ")
 	return word
 }
-
-// UsePath writes the command in a text with its path, on which scripts rely.
-func (c CommandInfo) UsePath(text string) string { return strings.Replace(text, c.Name(), c.Path, 1) }
 
 // Effect says what a Change does to migrations or releases. The timeline, the weekly message and the checks after a change
 // select requests by it.
@@ -298,7 +290,7 @@ func (c CommandInfo) Usage() string {
 // joinPathAndArgs puts the arguments after the path. If ArgInsidePath is set, the first argument follows the path's first word.
 func (c CommandInfo) joinPathAndArgs(args []string) string {
 	if !c.ArgInsidePath || len(args) == 0 {
-		return strings.Join(append([]string{c.Name()}, args...), " ")
+		return strings.Join(append([]string{c.Path}, args...), " ")
 	}
 	first, last, _ := strings.Cut(c.Path, " ")
 	return strings.Join(append([]string{first, args[0], last}, args[1:]...), " ")

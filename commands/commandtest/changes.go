@@ -30,7 +30,7 @@ type ParsedChange struct {
 func IgnoreProgress(string, int64, int64) {}
 
 // FormatBoundCall formats a call with its path, without its reason.
-func FormatBoundCall(call command.BoundCall) string { return call.UsePath(call.FormatCall(call.Call)) }
+func FormatBoundCall(call command.BoundCall) string { return call.FormatCall(call.Call) }
 
 // PlanAsText returns the plan as text and as data, or the error with its hint.
 func PlanAsText(t *testing.T, subject Subject, line string) string {

@@ -321,7 +321,7 @@ func (c CommandSet) severalNamesError(about command.CommandInfo, v command.Value
 		}
 	}
 	return &ops.Error{
-		Message:     fmt.Sprintf("“%s” takes one %s at a time.", about.Name(), kind),
+		Message:     fmt.Sprintf("“%s” takes one %s at a time.", about.Path, kind),
 		Hint:        "Type one command for each: /db " + strings.Join(ops.Map(calls, about.FormatCall), ", then /db ") + ".",
 		Suggestions: command.CallSuggestions(c.filterCompleteCalls(calls)...),
 	}
@@ -334,7 +334,7 @@ func (c CommandSet) unexpectedWordError(about command.CommandInfo, v command.Val
 		usage = "Put a reason after two dashes and a space. Usage: /db " + about.Usage()
 	}
 	if about.Risk != ops.RiskRead && !w.Quoted && strings.HasPrefix(w.Text, "--") {
-		return &ops.Error{Message: fmt.Sprintf("“%s” has no option “%s”.", about.Name(), typed), Hint: usage}
+		return &ops.Error{Message: fmt.Sprintf("“%s” has no option “%s”.", about.Path, typed), Hint: usage}
 	}
 	hasDigits := strings.ContainsAny(typed, "0123456789")
 	takesName := func(arg command.Arg) bool { return arg.Kind == command.DatabaseArg || arg.Kind == command.AppArg }
@@ -367,7 +367,7 @@ func (c CommandSet) unexpectedWordError(about command.CommandInfo, v command.Val
 		}
 	}
 	return &ops.Error{
-		Message:     fmt.Sprintf("“%s” does not accept “%s”.", about.Name(), typed),
+		Message:     fmt.Sprintf("“%s” does not accept “%s”.", about.Path, typed),
 		Hint:        usage,
 		Suggestions: c.suggestListForMissingArg(about.Path, v.Targets),
 	}

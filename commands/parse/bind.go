@@ -135,7 +135,7 @@ func (c CommandSet) completeArgs(about command.CommandInfo, v *command.Values) e
 				hint = fmt.Sprintf("dbbot read “%s” as the database. %s", v.Targets[0].Database, hint)
 			}
 			return &ops.Error{
-				Message:     fmt.Sprintf("“%s” also needs the %s.", about.Name(), arg.Name),
+				Message:     fmt.Sprintf("“%s” also needs the %s.", about.Path, arg.Name),
 				Hint:        hint,
 				Suggestions: c.suggestListForMissingArg(about.Path, v.Targets),
 			}

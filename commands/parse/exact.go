@@ -76,7 +76,7 @@ func (c CommandSet) bindExactLine(line, database string) (command.BoundCall, err
 
 	var refusal error
 	for _, m := range matches {
-		isAlias := !m.IsChange && m.typoCount == 0 && (slices.Contains(m.Aliases, m.text) || m.text == m.Spelling)
+		isAlias := !m.IsChange && m.typoCount == 0 && slices.Contains(m.Aliases, m.text)
 		if m.startIndex > 0 || !m.isExact && !isAlias {
 			continue
 		}

@@ -16,7 +16,7 @@ func (c CommandSet) isSentence(words []Word, matches []phraseMatch) bool {
 	isCommand := func(m phraseMatch) bool {
 		_, left := c.assignWords(m.CommandInfo, m.RemainingWords)
 		hasOtherWords := slices.ContainsFunc(left, func(w Word) bool { return !c.isName(w) })
-		return (m.isPath || m.text == m.Spelling || slices.Contains(m.Aliases, m.text)) && !hasOtherWords
+		return (m.isPath || slices.Contains(m.Aliases, m.text)) && !hasOtherWords
 	}
 	return len(words) > 1 && !slices.ContainsFunc(matches, isCommand)
 }

@@ -111,7 +111,7 @@ func (c CommandSet) chooseCommand(words []Word, allMatches []phraseMatch) (comma
 	if best.explanation != "" {
 		return command.BoundCall{}, &ops.Error{
 			Message:     best.explanation,
-			Hint:        "See /db " + best.Name() + ".",
+			Hint:        "See /db " + best.Path + ".",
 			Suggestions: command.CallSuggestions(c.filterCompleteCalls([]ops.CommandCall{{Path: best.Path}})...),
 		}
 	}

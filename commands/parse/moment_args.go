@@ -214,8 +214,8 @@ var timeUnitWords = strings.Fields("day days week weeks weekend month months yea
 
 // checkWordsAfterRestore refuses a typed /db restore with a few unknown words, which may be meant as its time.
 func (c CommandSet) checkWordsAfterRestore(m phraseMatch) error {
-	isTyped := m.startIndex == 0 && m.text == m.Spelling && m.typoCount == 0
-	if !isTyped || !slices.Contains(m.Args, command.AgoArg) {
+	isTyped := m.startIndex == 0 && m.text == command.BackupBeforeInfo.Path && m.typoCount == 0
+	if !isTyped {
 		return nil
 	}
 

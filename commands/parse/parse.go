@@ -91,7 +91,7 @@ func (c CommandSet) parseWords(line string) ([]Word, error) {
 		line = beforeReleasePattern.ReplaceAllString(line, command.LastReleaseWord)
 	}
 	words, err := splitWords(line)
-	words = c.replaceSpelling(c.splitDatabaseLists(removeMentionAndChatMarks(words)))
+	words = c.splitDatabaseLists(removeMentionAndChatMarks(words))
 	words = replaceBreakGlassQuestion(words)
 	if err == nil && len(words) == 0 {
 		words = []Word{{Text: command.HelpInfo.Path}}
@@ -109,24 +109,6 @@ func replaceBreakGlassQuestion(words []Word) []Word {
 		return words
 	}
 	return []Word{{Text: command.HelpInfo.Path}, {Text: command.BreakGlassTopic, Quoted: true}}
-}
-
-// replaceSpelling puts the path of a command in place of its spelling, at the beginning or after "help". Elsewhere the same words
-// are part of a sentence. A spelling of one word is a phrase too, and needs no replacement.
-func (c CommandSet) replaceSpelling(words []Word) []Word {
-	if len(words) < 2 {
-		return words
-	}
-	if strings.EqualFold(words[0].Text, command.HelpInfo.Path) {
-		return append(words[:1:1], c.replaceSpelling(words[1:])...)
-	}
-
-	for _, about := range c.commands {
-		if strings.EqualFold(about.Spelling, words[0].Text+" "+words[1].Text) && !words[1].Quoted {
-			words[0].Text, words[1].Text, _ = strings.Cut(about.Path, " ")
-		}
-	}
-	return words
 }
 
 // Bind finds the command of a call and binds the arguments.

@@ -67,6 +67,9 @@ type phraseMatch struct {
 	RemainingWords []Word // the words outside the phrase, for the arguments
 }
 
+// leadingPaths count only at the beginning of a line, because their second word is common in other restores.
+var leadingPaths = []string{command.RewindLookInfo.Path, command.RewindLiveInfo.Path, command.RewindForgetInfo.Path}
+
 // findMatches returns everything that the words may mean, the likeliest first. A phrase scores higher the more letters of the
 // line it explains.
 func (c CommandSet) findMatches(words []Word) (matches []phraseMatch) {
@@ -76,6 +79,9 @@ func (c CommandSet) findMatches(words []Word) (matches []phraseMatch) {
 		p := c.phraseTable[index]
 		if c.commands[p.commandIndex].Path == command.QueryInfo.Path && !mayBeQuery {
 			continue // "which query is slow?"
+		}
+		if slices.Contains(leadingPaths, p.text) && !slices.Equal(stems[:2], p.stems) {
+			continue // "restore latest into copy"
 		}
 		if r, ok := p.matchWords(words, stems, isTypo); ok {
 			r.Command = c.commands[p.commandIndex]

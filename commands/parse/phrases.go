@@ -85,7 +85,7 @@ var commandPhrases = []commandPhrase{
 		"there backup", "backup good", "backup failed", "back up failed", "pg_restore", "supabase backups", "backup",
 	}},
 	{Path: command.BackupBeforeInfo.Path, Phrases: []string{
-		"restore", "undelete", "data back", "rows back", "bring back", "lost", "gone", "disappeared", "vanished",
+		"rewind", "undelete", "data back", "rows back", "bring back", "lost", "gone", "disappeared", "vanished",
 		"deleted mistake", "deleted accidentally", "accidentally deleted",
 		"deleted rows", "deleted data", "deleted table", "dropped table", "dropped mistake", "truncated", "droped table",
 		"who deleted", "deleted everything", "missing", "updated mistake", "without where",

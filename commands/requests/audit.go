@@ -152,12 +152,11 @@ func (a auditArgs) short(asker command.Asker, entries []audit.Entry) *answer.Vie
 	return short
 }
 
-func nameCommand(e audit.Entry) string { return cmp.Or(command.FindInfo(e.Command).Name(), e.Command) }
-
 // describeEventBriefly returns "terminate on orders, succeeded".
 func describeEventBriefly(e audit.Entry, asker command.Asker) string {
 	event := answer.TitleInSentence(entrySection(e, asker).Title)
-	return answer.JoinNonEmpty(", ", answer.JoinNonEmpty(" on ", answer.ShortName(nameCommand(e)), answer.ShortName(e.Database)), event)
+	path := answer.ShortName(ops.RenameCommand(e.Command))
+	return answer.JoinNonEmpty(", ", answer.JoinNonEmpty(" on ", path, answer.ShortName(e.Database)), event)
 }
 
 // maxShortEntries is how many entries a short answer shows.
@@ -249,7 +248,7 @@ func entrySection(e audit.Entry, asker command.Asker) answer.Section {
 
 	var command answer.Text
 	if e.Command != "" {
-		command = answer.Text{answer.LiteralSpan(nameCommand(e))}
+		command = answer.Text{answer.LiteralSpan(ops.RenameCommand(e.Command))}
 	}
 
 	var database answer.Text

@@ -23,7 +23,7 @@ func TestRewindLookCreatesTemporaryCopy(t *testing.T) {
 	neon := NewFakeNeon()
 	restores, tools := restoreTools(NightlyBackups())
 	Configure(tools.Databases, "orders", func(d *command.Database) { d.Provider = neon })
-	change := ParseChange(t, tools, "rewind look nightly orders")
+	change := ParseChange(t, tools, "restore copy nightly orders")
 	planned, err := change.Plan(t.Context())
 	if err != nil || !strings.Contains(planned.View.FormatText(), "The live data does not change. dbbot deletes the copy after a day.") {
 		t.Fatalf("got %v\n%s\nwant a plan that leaves the live data unchanged", err, planned.View.FormatText())
@@ -45,7 +45,7 @@ func TestRewindLookCreatesTemporaryCopy(t *testing.T) {
 		t.Errorf("expired copies after a day = %+v, %v, want one that can be deleted", over, err)
 	}
 
-	change = ParseChange(t, tools, "rewind look orders-20261122-030000-7f3a orders")
+	change = ParseChange(t, tools, "restore copy orders-20261122-030000-7f3a orders")
 	if planned, err = change.Plan(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -56,7 +56,7 @@ func TestRewindLookCreatesTemporaryCopy(t *testing.T) {
 	if _, err := change.Plan(t.Context()); err == nil || !strings.Contains(err.Error(), "is already in the database") {
 		t.Errorf("second plan: error = %v, want that the copy exists", err)
 	}
-	change = ParseChange(t, tools, "rewind forget orders_20261122_030000_7f3a orders")
+	change = ParseChange(t, tools, "restore forget orders_20261122_030000_7f3a orders")
 	if planned, err = change.Plan(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -88,7 +88,7 @@ func TestCopyOffersTableWithMissingRowsInsteadOfAllTables(t *testing.T) {
 	} {
 		_, tools := restoreTools(NightlyBackups())
 		tools.Losses = fakeLosses(missing)
-		change := ParseChange(t, tools, "rewind look orders-20261122-030000-7f3a orders")
+		change := ParseChange(t, tools, "restore copy orders-20261122-030000-7f3a orders")
 		planned, err := change.Plan(t.Context())
 		if err != nil {
 			t.Fatal(err)
@@ -115,7 +115,7 @@ func TestRewindLiveRestoresInPlaceAndRetainsCurrentDataForUndo(t *testing.T) {
 	tools.RequiredBackups = requiredBackups
 	Configure(tools.Databases, "orders", func(d *command.Database) { d.Provider = neon })
 	at := neon.History.EarliestMoment.Add(time.Hour).UTC().Truncate(time.Minute)
-	words := "rewind live " + at.Format("2006-01-02T15:04Z") + " orders"
+	words := "restore live " + at.Format("2006-01-02T15:04Z") + " orders"
 	change := ParseChange(t, tools, words)
 	planned, err := change.Plan(t.Context())
 	if text := planned.View.FormatText(); err != nil || !strings.Contains(text, "carts, shop\n  Not only orders returns: 1 other cannot be excluded.") || !strings.Contains(text, "Lost: critical") {
@@ -144,19 +144,21 @@ func TestRewindRefusesUnavailablePointsInTime(t *testing.T) {
 	neon := NewFakeNeon()
 	Configure(tools.Databases, "orders", func(d *command.Database) { d.Provider = neon })
 	for line, want := range map[string]string{
-		"rewind live 2020-01-01T00:00Z orders":    "Neon has no data from 2020-01-01 00:00 UTC.",
-		"rewind live 2999-01-01T00:00Z orders":    "That time is in the future.",
-		"rewind look swordfish orders":            "Neon has no restore point “swordfish” of orders.",
-		"rewind live latest orders":               "Restore this backup of dbbot instead: orders-20261123-030000-7f3a.",
-		"rewind live 2026-12-20T14:05Z reporting": "No provider that can restore earlier data is configured for reporting.",
-		"rewind forget main orders":               "There is no copy “main” of orders.",
+		"restore live 2020-01-01T00:00Z orders": "Neon has no data from 2020-01-01 00:00 UTC.",
+		"restore live 2999-01-01T00:00Z orders": "That time is in the future.",
+		"restore copy swordfish orders":         "Neon has no restore point “swordfish” of orders.",
+		"restore live latest orders":            "Restore this backup of dbbot instead: orders-20261123-030000-7f3a.",
+		"restore live 2026-12-20T14:05Z reporting": "No provider that can restore earlier data " +
+			"is configured for reporting.",
+		"restore forget main orders": "There is no copy “main” of orders.",
 	} {
 		if _, err := ParseChange(t, tools, line).Plan(t.Context()); err == nil || err.Error() != want {
 			t.Errorf("%s: error = %v, want %s", line, err, want)
 		}
 	}
 	neon.History.NoRestoreReason = "Amazon puts nothing back in place."
-	if _, err := ParseChange(t, tools, "rewind live nightly orders").Plan(t.Context()); err == nil || err.Error() != neon.History.NoRestoreReason {
+	change := ParseChange(t, tools, "restore live nightly orders")
+	if _, err := change.Plan(t.Context()); err == nil || err.Error() != neon.History.NoRestoreReason {
 		t.Errorf("error = %v, want %s", err, neon.History.NoRestoreReason)
 	}
 }
@@ -196,10 +198,11 @@ func TestRestoreReleaseDeletesStateRetainedAtProvider(t *testing.T) {
 		{Name: restorepoint.TemporaryCopyName(9, SampleRequest.RequestedAt), CreatedAt: SampleRequest.RequestedAt}, {Name: kept, CreatedAt: SampleRequest.RequestedAt}, {Name: stays, NoDeleteReason: "2 branches stand on it."},
 	}
 	for line, want := range map[string]string{
-		"restore release orders " + stays:         "Neon does not delete " + stays + ": 2 branches stand on it.",
-		"restore release orders dbbot-kept-1-x":   "There is no “dbbot-kept-1-x” at Neon.",
-		"restore undo orders " + kept:             "The previous data is at Neon.",
-		"rewind forget " + kept + " orders":       "“" + kept + "” is not a temporary copy. It has the data from before a restore.",
+		"restore release orders " + stays:       "Neon does not delete " + stays + ": 2 branches stand on it.",
+		"restore release orders dbbot-kept-1-x": "There is no “dbbot-kept-1-x” at Neon.",
+		"restore undo orders " + kept:           "The previous data is at Neon.",
+		"restore forget " + kept + " orders": "“" + kept + "” is not a temporary copy. " +
+			"It has the data from before a restore.",
 		"restore release orders shop_no_such_one": "There is no “shop_no_such_one” among the previous databases.",
 	} {
 		if _, err := ParseChange(t, tools, line).Plan(t.Context()); err == nil || err.Error() != want {

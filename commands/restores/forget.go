@@ -19,7 +19,7 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-// DeleteTemporaryCopyCommand deletes a copy that rewind look has made, before its day is over.
+// DeleteTemporaryCopyCommand deletes a copy that restore copy has made, before its day is over.
 func DeleteTemporaryCopyCommand(t Tools) command.Command {
 	return command.ChangeCommand(command.Change[copyReference, copyReference]{
 		CommandInfo: command.RewindForgetInfo,
@@ -81,7 +81,7 @@ func (c copyReference) copyOf() command.CopyOf {
 	return command.CopyOf{CopyName: c.CopyName, Database: c.Alias}
 }
 
-// ListTemporaryCopies lists the copies that rewind look has made, on the database's own server and at its provider.
+// ListTemporaryCopies lists the copies that restore copy has made, on the database's own server and at its provider.
 func (t Tools) ListTemporaryCopies(ctx context.Context, alias string) (copies []TemporaryCopy, err error) {
 	database := t.Databases[alias]
 	if database.FindBackups() != nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 )
 
-// This file has what rewind look and rewind live share: which moment the person means, and who can restore it.
+// This file has what restore copy and restore live share: which moment the person means, and who can restore it.
 
 func parseUnambiguousPoint(v command.Values) (wantedPoint, ops.Target, error) {
 	wanted := wantedPoint{Target: v.Databases()[0], TypedPoint: v.Word(command.RewindPointArg.Name)}

@@ -15,9 +15,9 @@ import (
 func TestRelativeTimeSelectsBackupFromBeforeIt(t *testing.T) {
 	t.Parallel()
 	_, tools := restoreTools(NightlyBackups())
-	call, err := AllCommands(tools).ParseLine("rewind look orders 2h ago")
-	if err != nil || !strings.HasPrefix(FormatBoundCall(call), "rewind look 20") {
-		t.Errorf("got %q, %v, want rewind look with a fixed time", FormatBoundCall(call), err)
+	call, err := AllCommands(tools).ParseLine("restore copy orders 2h ago")
+	if err != nil || !strings.HasPrefix(FormatBoundCall(call), "restore copy 20") {
+		t.Errorf("got %q, %v, want restore copy with a fixed time", FormatBoundCall(call), err)
 	}
 	for word, want := range map[string]string{"2026-11-22T12:00Z": "orders-20261122-030000-7f3a", "2020-01-01T00:00Z": "orders-20261114-030000-7f3a", "2026-12-19T14:05Z": "orders-20261123-030000-7f3a"} {
 		_, b, err := tools.FindBackupBeforeOrOldest(t.Context(), Orders, word)

@@ -45,7 +45,7 @@ type Restorer interface {
 	// RecordRestore ends the losses that the provider has repaired, with its data from some time.
 	RecordRestore(ctx context.Context, database string, from time.Time) error
 	// ListReplacedDatabases lists the databases that a restore has replaced, the newest first. ListInspectionCopies
-	// lists the copies that rewind look has made.
+	// lists the copies that restore copy has made.
 	ListReplacedDatabases(
 		ctx context.Context, database string,
 	) (replaced []restore.RetainedDatabase, identity approval.DatabaseIdentity, err error)

@@ -227,7 +227,8 @@ func (u undoRestoreOrDeleteRetained) checkIfStillRetained(ctx context.Context, p
 	}.WithShortTitle(title), nil
 }
 
-// planDeletionOfProviderCopy plans the release of a copy that a provider made before rewind live. It refuses if the provider would refuse.
+// planDeletionOfProviderCopy plans the release of a copy that a provider made before restore live.
+// It refuses if the provider would refuse.
 func (u undoRestoreOrDeleteRetained) planDeletionOfProviderCopy(
 	ctx context.Context, p RetainedDatabasePlan,
 ) (planned command.PlannedChange[RetainedDatabasePlan], err error) {
@@ -271,7 +272,7 @@ func (u undoRestoreOrDeleteRetained) planDeletionOfProviderCopy(
 	return command.PlannedChange[RetainedDatabasePlan]{Plan: p, DatabaseIdentity: providerIdentity(past), View: view}, nil
 }
 
-// providerCopySection shows the copy of the state before rewind live, with buttons that restore or delete this copy.
+// providerCopySection shows the copy of the state before restore live, with buttons that restore or delete this copy.
 func providerCopySection(service, alias, copyName string) answer.Section {
 	release := command.RestoreReleaseInfo.Call(alias, copyName)
 	return answer.Section{

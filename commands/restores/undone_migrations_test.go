@@ -60,7 +60,7 @@ func TestProvidersRestoreCountsMigrationsBeforeItAndNamesThemAfterIt(t *testing.
 	}}
 	testkit.FailOnError(t, watched.Records.Write(t.Context(), tools.TaskRecords, "orders", seen))
 
-	change := ParseChange(t, tools, "rewind live "+at.Format("2006-01-02T15:04Z")+" orders")
+	change := ParseChange(t, tools, "restore live "+at.Format("2006-01-02T15:04Z")+" orders")
 	planned, err := change.Plan(t.Context())
 	testkit.FailOnError(t, err)
 	expectText(t, planned.View.Short.FormatText(), "Undoes at least 1 migration of Knex")
@@ -87,7 +87,7 @@ func TestProvidersRestoreSaysWhyItsLossStaysOpen(t *testing.T) {
 		restorer.recordErr = err
 		Configure(tools.Databases, "orders", func(d *command.Database) { d.Provider = neon })
 
-		change := ParseChange(t, tools, "rewind live "+at.Format("2006-01-02T15:04Z")+" orders")
+		change := ParseChange(t, tools, "restore live "+at.Format("2006-01-02T15:04Z")+" orders")
 		planned, err := change.Plan(t.Context())
 		testkit.FailOnError(t, err)
 		view, err := change.Run(t.Context(), SampleRequest, planned.Plan, IgnoreProgress)
@@ -142,7 +142,7 @@ func TestReplacementSaysIfAHistoryMayHaveVanishedUnseen(t *testing.T) {
 			tools.TaskRecords = &tasktest.MemoryStore{}
 			Configure(tools.Databases, "orders", func(d *command.Database) { d.Provider = neon })
 
-			change := ParseChange(t, tools, "rewind live "+at.Format("2006-01-02T15:04Z")+" orders")
+			change := ParseChange(t, tools, "restore live "+at.Format("2006-01-02T15:04Z")+" orders")
 			planned, err := change.Plan(t.Context())
 			testkit.FailOnError(t, err)
 			view, err := change.Run(t.Context(), SampleRequest, planned.Plan, IgnoreProgress)

@@ -169,7 +169,7 @@ func (p Policy) findEntry(environment string) (entry Entry, isFound bool) {
 
 // copyingCommands are the commands whose risk Entry.RestoreInto can change. They change no existing data, but create a second
 // copy of it.
-var copyingCommands = []string{"restore into", "rewind look"}
+var copyingCommands = []string{"restore into", "restore copy"}
 
 // CommandRisk returns the risk of a command on a database: the command's own risk, unless the policy has another one for it.
 func (p Policy) CommandRisk(command string, ownRisk ops.Risk, target ops.Target) ops.Risk {

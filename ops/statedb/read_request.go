@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 
 	"github.com/jackc/pgx/v5"
@@ -40,7 +41,7 @@ func listRequestsSQL(f approval.Filter) (sql string, args pgx.NamedArgs) {
 	sql = selectRequestSQL + " WHERE true" +
 		andIf(len(f.States) > 0, "r.state = ANY (@states)") +
 		andIf(len(f.States) > 0 && !hasEndedStates, "r.state IN ('pending', 'approved', 'running')") + // the condition of the partial index
-		andIf(f.Command != "", "r.command = @command") +
+		andIf(f.Command != "", "r.command IN (@command, @former)") +
 		andIf(f.Requester.User != "", "r.requester_user = @user") +
 		andIf(f.Requester.Team != "", "r.requester_team = @team") + // may be unknown at a terminal
 		andIf(f.Databases != nil, "r.database = ANY (@databases)") +
@@ -50,6 +51,7 @@ func listRequestsSQL(f approval.Filter) (sql string, args pgx.NamedArgs) {
 	return sql + " ORDER BY r.id DESC LIMIT @limit", pgx.NamedArgs{
 		"states": f.States, "user": f.Requester.User, "team": f.Requester.Team, "databases": f.Databases, "since": f.Since,
 		"before":  f.Before,
+		"former":  ops.FormerCommandPaths[f.Command],
 		"command": f.Command, "limit": clampLimit(f.Limit, defaultListLimit, maxListLimit),
 	}
 }
@@ -87,6 +89,9 @@ func readRequest(row pgx.Row, more ...any) (r approval.Request, err error) {
 	}, more...)...)
 	if err != nil {
 		return approval.Request{}, err
+	}
+	if !r.State.IsOpen() { // the digest of an open request covers the stored path
+		r.Command = ops.RenameCommand(r.Command)
 	}
 	r.Result = decodeResult(result)
 	if !cancellation.At.IsZero() {

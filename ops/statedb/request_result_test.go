@@ -83,3 +83,16 @@ func TestUpgradeFindsResultsInTheViewsOfOlderRequests(t *testing.T) {
 		}
 	}
 }
+
+func TestEndedRequestWithAFormerPathIsFoundByTodays(t *testing.T) {
+	t.Parallel()
+	databaseURL := newStateDatabase(t)
+	s := openStore(t, databaseURL)
+	mustUpdate(t, s, mustCreate(t, s, withoutApprovals).ID, claimBy(1), startRun, finishRun)
+	clustertest.Exec(t, databaseURL, `UPDATE dbbot.requests SET command = 'rewind look'`)
+
+	found, err := s.ListRequests(t.Context(), approval.Filter{Command: "restore copy"})
+	if err != nil || len(found) != 1 || found[0].Command != "restore copy" {
+		t.Errorf("got %+v, %v, want one request for restore copy", found, err)
+	}
+}

@@ -84,7 +84,8 @@ func (rc RequestsCommand) Run(ctx context.Context, p *terminal.Process) error {
 func newRequestJSONLine(r approval.Request) requestJSONLine {
 	line := requestJSONLine{
 		ID: r.ID, State: r.State, Risk: r.Risk, Digest: r.Digest, WaitsFor: r.WaitsFor, GlassBroken: r.BrokeGlass,
-		Command: r.Command, Words: command.FindInfo(r.Command).UsePath(command.FormatCall(ops.ParseCommandCall(r.EncodedCall))),
+		Command:  r.Command,
+		Words:    command.FormatCall(ops.ParseCommandCall(r.EncodedCall)),
 		Database: r.Target.Database, Environment: r.Target.Environment,
 		Requester: r.Requester.User, Reason: r.Reason, Needed: r.RequiredApprovals.Count, Why: r.StateReason,
 		Asked: r.RequestedAt.UTC(), Expires: r.ExpiresAt.UTC(), Started: r.StartedAt.UTC(), Ended: r.EndedAt.UTC(),
