@@ -3,12 +3,10 @@ package lint
 import (
 	"slices"
 
-	pg "github.com/pganalyze/pg_query_go/v6"
-
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/review/access"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
-	"github.com/dbbot/dbbot/ops/sql/sqltree"
+	"github.com/dbbot/dbbot/ops/sql/effects"
 )
 
 // SideEffectsRule is the rule of what a plan does to rows besides what its statements say, mostly through triggers.
@@ -63,22 +61,22 @@ type Overwrite struct {
 }
 
 // judgeEffects returns findings without positions. It adds counts to those of the statements that predict a loss.
-func (p *planCheck) judgeEffects(effects Effects, known []Finding, findingsByStep [][]Finding) []Finding {
-	findings := p.judgeSequences(effects.Sequences, findingsByStep)
-	for _, table := range effects.Tables {
+func (p *planCheck) judgeEffects(seen Effects, known []Finding, findingsByStep [][]Finding) []Finding {
+	findings := p.judgeSequences(seen.Sequences, findingsByStep)
+	for _, table := range seen.Tables {
 		isKnownLoss := slices.ContainsFunc(known, func(f Finding) bool {
 			return f.LosesData && f.Table == table.Key && f.Name == ""
 		})
 		writes := p.findWrites(table.Key, p.statements...)
 
-		overwrites := p.judgeOverwrites(table, effects.findCounts(table.Key), writes, isKnownLoss)
+		overwrites := p.judgeOverwrites(table, seen.findCounts(table.Key), writes, isKnownLoss)
 		findings = append(findings, p.judgeLosses(table, overwrites, findingsByStep)...)
 		if !writes.addsOrRemovesRows && !isKnownLoss {
 			findings = append(findings, p.judgeRowCounts(table)...)
 		}
 	}
 
-	if count := effects.HTTPRequests; count > 0 {
+	if count := seen.HTTPRequests; count > 0 {
 		f := Finding{Rule: SideEffectsRule, Level: Note, Why: "Nobody can take them back."}
 		if len(p.firedTriggers) > 0 {
 			f.Level = Warning
@@ -153,48 +151,21 @@ type tableWrites struct {
 
 func (p *planCheck) findWrites(key string, statements ...access.Statement) (writes tableWrites) {
 	_, name := schema.SplitKey(key)
-	isTable := func(r *pg.RangeVar) bool {
-		return r.GetRelname() == name || p.schema.IsPartition(key, p.schema.KeyOfRelation(r))
-	}
-
 	for _, s := range statements {
-		sqltree.Walk(s.Node, func(n *pg.Node) {
-			update, insert, merge := n.GetUpdateStmt(), n.GetInsertStmt(), n.GetMergeStmt()
-			switch {
-			case update != nil && isTable(update.GetRelation()):
-				writes.addTargets(update.GetTargetList())
-			case insert != nil && isTable(insert.GetRelation()):
-				writes.addTargets(insert.GetOnConflictClause().GetTargetList())
-				writes.addsOrRemovesRows = true
-			case merge != nil && isTable(merge.GetRelation()):
-				for _, when := range merge.GetMergeWhenClauses() {
-					writes.addTargets(when.GetMergeWhenClause().GetTargetList())
-				}
-				writes.addsOrRemovesRows = true
-			case n.GetDeleteStmt() != nil && isTable(n.GetDeleteStmt().GetRelation()):
-				writes.addsOrRemovesRows = true
-			case n.GetAlterTableStmt() != nil && isTable(n.GetAlterTableStmt().GetRelation()):
-				writes.addAlterCommands(sqltree.AlterCommands(n))
+		for _, e := range effects.OfTree(s.Node) {
+			if e.Table.GetRelname() != name && !p.schema.IsPartition(key, p.schema.KeyOfRelation(e.Table)) {
+				continue
 			}
-		})
+
+			if e.Is(effects.Update, effects.Retype) {
+				writes.columns = append(writes.columns, e.Name)
+			}
+			if e.Is(effects.Insert, effects.Delete) || e.Node.GetPartitionCmd() != nil {
+				writes.addsOrRemovesRows = true
+			}
+		}
 	}
 	return writes
-}
-
-func (tw *tableWrites) addAlterCommands(commands []*pg.AlterTableCmd) {
-	for _, c := range commands {
-		if c.GetSubtype() == pg.AlterTableType_AT_AlterColumnType {
-			tw.columns = append(tw.columns, c.GetName())
-		}
-		tw.addsOrRemovesRows = tw.addsOrRemovesRows || c.GetDef().GetPartitionCmd() != nil
-	}
-}
-
-// addTargets also adds the columns of which only a part is assigned.
-func (tw *tableWrites) addTargets(targets []*pg.Node) {
-	for _, target := range targets {
-		tw.columns = append(tw.columns, target.GetResTarget().GetName())
-	}
 }
 
 // listCauses returns the fired triggers of a table, or all if it has none.

@@ -1,24 +1,21 @@
 package lint
 
 import (
-	"cmp"
 	"slices"
 
-	pg "github.com/pganalyze/pg_query_go/v6"
-
 	"github.com/dbbot/dbbot/ops/catalog"
+	"github.com/dbbot/dbbot/ops/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/sql/effects"
 	"github.com/dbbot/dbbot/ops/sql/script"
-	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
 // overwriteSearch tries to prove that a statement keeps all values from before the plan, whichever rows there are.
 // Without a proof, it sets mayOverwrite. It goes on after that, so that it meets all called functions.
-// This file reads queries, overwrites_schema.go the other statements, and overwrites_code.go functions and blocks.
+// This file judges queries, functions and blocks, and overwrites_schema.go the other statements.
 type overwriteSearch struct {
 	*judgedStatement
 	readFunctions map[string]bool
 	mayOverwrite  bool
-	isInsideCode  bool // the facts may lack the tables that a function or an expression of a block names
 }
 
 // overwriteHistory is what the statements so far mean for the proofs of later ones.
@@ -36,8 +33,9 @@ func (j *judgedStatement) mayOverwriteValues() bool {
 	search := overwriteSearch{judgedStatement: j, readFunctions: map[string]bool{}}
 	switch {
 	case j.Node.GetDoStmt() != nil: // see mayOverwriteInText
-	case isQuery(j.Node):
-		search.readQuery(j.Node)
+	case effects.IsQuery(j.Node):
+		search.requireProof(!j.plan.hasWritingExpressions)
+		search.readEffects(effects.OfTree(j.Node))
 	default:
 		search.readSchemaChange()
 	}
@@ -47,82 +45,61 @@ func (j *judgedStatement) mayOverwriteValues() bool {
 // mayOverwriteInText is for the parts of a statement that neither its tree nor its executed statements have.
 func (j *judgedStatement) mayOverwriteInText(s script.Statement) bool {
 	search := overwriteSearch{judgedStatement: j, readFunctions: map[string]bool{}}
-	if s.Node.GetDoStmt() != nil {
-		search.readBlock(s)
-	}
-	if s.Node.GetInsertStmt() != nil { // the tree has only its first row
-		for name := range listNamesBeforeBrackets(s.Text) {
-			search.readFunctionsWithName(name)
-		}
-	}
+	search.readEffects(effects.OfText(s))
 	return search.mayOverwrite
-}
-
-func isQuery(n *pg.Node) bool {
-	return sqltree.UsesPlanner(n) || n.GetCallStmt() != nil || n.GetList() != nil || n.GetReturnStmt() != nil
 }
 
 func (o *overwriteSearch) requireProof(isProved bool) { o.mayOverwrite = o.mayOverwrite || !isProved }
 
-func (o *overwriteSearch) readQuery(n *pg.Node) {
-	o.requireProof(isQuery(n) && !o.plan.hasWritingExpressions)
-	sqltree.Walk(n, o.readQueryPart)
-}
-
-func (o *overwriteSearch) readQueryPart(n *pg.Node) {
-	switch part := n.GetNode().(type) {
-	case *pg.Node_UpdateStmt:
-		update := part.UpdateStmt
-		o.readAssignments(update.GetRelation(), update.GetTargetList(), update.GetWhereClause())
-	case *pg.Node_InsertStmt:
-		conflict := part.InsertStmt.GetOnConflictClause()
-		o.readWrite(part.InsertStmt.GetRelation(), "INSERT", "")
-		o.readAssignments(part.InsertStmt.GetRelation(), conflict.GetTargetList(), conflict.GetWhereClause())
-	case *pg.Node_MergeStmt:
-		o.readMerge(part.MergeStmt)
-	case *pg.Node_DeleteStmt:
-		o.readDeletion(part.DeleteStmt.GetRelation())
-	case *pg.Node_ExecuteStmt:
-		o.mayOverwrite = true
-	case *pg.Node_FuncCall:
-		o.readCall(part.FuncCall)
-	case *pg.Node_CallStmt:
-		o.readCall(part.CallStmt.GetFunccall())
+func (o *overwriteSearch) readEffects(found []effects.Effect) {
+	for _, e := range found {
+		key := o.schema.KeyOfRelation(e.Table)
+		switch {
+		case e.Is(effects.Call):
+			isKnown := o.readFunctionsWithName(e.Name)
+			o.requireProof(isKnown || e.IsGuess || !o.plan.hasUnknownFunctions)
+		case e.Is(effects.Read), e.Is(effects.Create) && e.IsFromQuery:
+		case e.Is(effects.Unknown), e.IsInCode: // the facts may lack the tables that code names
+			o.mayOverwrite = true
+		case e.Is(effects.Insert):
+			o.readWrite(key, "INSERT", "")
+		case e.Is(effects.Update):
+			o.readWrite(key, "UPDATE", e.Name)
+			o.requireProof(e.KeepsValues || o.isNewColumn(key, e.Name))
+		case e.Is(effects.Delete, effects.Truncate):
+			o.readWrite(key, "DELETE", "")
+			o.requireProof(o.isNewTable(key) && !e.Cascades)
+		}
+		o.requireProof(!e.IsInCode || !o.plan.hasWritingExpressions)
 	}
 }
 
-func (o *overwriteSearch) readMerge(merge *pg.MergeStmt) {
-	for _, node := range merge.GetMergeWhenClauses() {
-		switch when := node.GetMergeWhenClause(); when.GetCommandType() {
-		case pg.CmdType_CMD_INSERT:
-			o.readWrite(merge.GetRelation(), "INSERT", "")
-		case pg.CmdType_CMD_UPDATE:
-			o.readAssignments(merge.GetRelation(), when.GetTargetList(), when.GetCondition())
-		case pg.CmdType_CMD_DELETE:
-			o.readDeletion(merge.GetRelation())
+// largeObjectWriters are those of PostgreSQL's own functions that replace or delete stored values.
+var largeObjectWriters = []string{"lo_put", "lo_truncate", "lo_truncate64", "lo_unlink", "lowrite"}
+
+// readFunctionsWithName reads all of them, because only PostgreSQL knows which one the arguments choose.
+func (o *overwriteSearch) readFunctionsWithName(name string) (isKnown bool) {
+	if schema.IsStableFunction(name) {
+		return true
+	}
+
+	stored, isStored := o.schema.CalledFunctions[name]
+	definitions := slices.Concat(stored, o.plan.createdFunctions[name])
+	if !o.readFunctions[name] {
+		o.readFunctions[name] = true
+		o.plan.calledFunctions[name] = true
+		o.requireProof(!o.schema.LacksCalledFunctions && !slices.Contains(largeObjectWriters, name))
+		for _, definition := range definitions {
+			o.readEffects(effects.OfFunction(definition))
 		}
 	}
-}
-
-func (o *overwriteSearch) readDeletion(table *pg.RangeVar) {
-	o.readWrite(table, "DELETE", "")
-	o.requireProof(o.isNewTable(o.schema.KeyOfRelation(table)))
-}
-
-func (o *overwriteSearch) readAssignments(table *pg.RangeVar, assignments []*pg.Node, condition *pg.Node) {
-	for _, assignment := range assignments {
-		target := assignment.GetResTarget()
-		o.readWrite(table, "UPDATE", target.GetName())
-		isNew := o.isNewColumn(o.schema.KeyOfRelation(table), target.GetName())
-		o.requireProof(isNew || fillsOnlyNulls(table, target, condition))
-	}
+	return isStored || len(definitions) > 0
 }
 
 // readWrite requires that a write causes no other one. column is for an UPDATE.
-func (o *overwriteSearch) readWrite(table *pg.RangeVar, event, column string) {
-	key := o.schema.KeyOfRelation(table)
+func (o *overwriteSearch) readWrite(key, event, column string) {
 	_, isKnown := o.schema.Tables[key]
-	o.requireProof(!o.isInsideCode && (isKnown || o.isNewTable(key)))
+	o.requireProof(isKnown || o.isNewTable(key))
 
 	for _, written := range append([]string{key}, o.schema.Tables[key].Partitions...) {
 		facts := o.schema.Tables[written]
@@ -143,35 +120,4 @@ func (o *overwriteSearch) isNewTable(key string) bool {
 func (o *overwriteSearch) isNewColumn(key, name string) bool {
 	column, _ := o.schema.Tables[key].Column(name)
 	return column.AddedByPlan || o.isNewTable(key)
-}
-
-// fillsOnlyNulls recognizes WHERE note IS NULL, coalesce(note, …) and CASE WHEN note IS NULL THEN … ELSE note END.
-func fillsOnlyNulls(table *pg.RangeVar, target *pg.ResTarget, condition *pg.Node) bool {
-	isOldValue := func(n *pg.Node) bool { return isColumnOf(table, target.GetName(), n) }
-	requiresNull := func(condition *pg.Node) bool {
-		return slices.ContainsFunc(sqltree.Conjuncts(condition), func(n *pg.Node) bool {
-			return n.GetNullTest().GetNulltesttype() == pg.NullTestType_IS_NULL && isOldValue(n.GetNullTest().GetArg())
-		})
-	}
-	if requiresNull(condition) {
-		return true
-	}
-
-	value := target.GetVal()
-	if choice := value.GetCaseExpr(); choice != nil {
-		mayReplace := func(when *pg.Node) bool { return !requiresNull(when.GetCaseWhen().GetExpr()) }
-		isPlain := choice.GetArg() == nil && isOldValue(choice.GetDefresult())
-		return isPlain && !slices.ContainsFunc(choice.GetArgs(), mayReplace)
-	}
-	alternatives := value.GetCoalesceExpr().GetArgs()
-	return len(alternatives) > 0 && isOldValue(alternatives[0])
-}
-
-// isColumnOf reports whether an expression is that column of the table, and not one of a joined table.
-func isColumnOf(table *pg.RangeVar, column string, n *pg.Node) bool {
-	names := sqltree.StringValues(n.GetColumnRef().GetFields())
-	if len(names) == 0 || names[len(names)-1] != column {
-		return false
-	}
-	return len(names) == 1 || names[len(names)-2] == cmp.Or(table.GetAlias().GetAliasname(), table.GetRelname())
 }

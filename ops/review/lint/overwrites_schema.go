@@ -8,6 +8,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops/catalog"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/sql/effects"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
@@ -44,10 +45,7 @@ func (o *overwriteSearch) readSchemaChange() {
 		name := sqltree.UnqualifiedName(n.CreateFunctionStmt.GetFuncname())
 		o.plan.createdFunctions[name] = append(o.plan.createdFunctions[name], o.Text)
 	case *pg.Node_TruncateStmt:
-		o.requireProof(n.TruncateStmt.GetBehavior() != pg.DropBehavior_DROP_CASCADE)
-		for _, table := range n.TruncateStmt.GetRelations() {
-			o.readDeletion(table.GetRangeVar())
-		}
+		o.readEffects(effects.OfTree(o.Node))
 	case *pg.Node_DropStmt:
 		o.readDrop(n.DropStmt)
 	case *pg.Node_AlterTableStmt:

@@ -97,7 +97,7 @@ func readBlock(block script.Statement) (found []Effect) {
 
 // OfFunction returns the effects of a function's body, whatever its conditions are. It takes the statement that creates
 // the function.
-func OfFunction(definition string) (found []Effect) {
+func OfFunction(definition string) []Effect {
 	statements := script.Parse([]byte(definition)).Statements
 	if len(statements) != 1 {
 		return readCode(nil, false, definition)
@@ -107,8 +107,10 @@ func OfFunction(definition string) (found []Effect) {
 		return readTreesOfCode(trees...)
 	}
 
+	language := script.FindOption(statements[0].Node.GetCreateFunctionStmt().GetOptions(), "language")
+	isPLpgSQL := strings.EqualFold(language.GetArg().GetString_().GetSval(), "plpgsql") // the parser skips all others
 	body, isParsed := script.ParsePLpgSQL(definition)
-	return readCode(body.Queries, isParsed && !body.BuildsSQL, script.FunctionBody(statements[0].Node))
+	return readCode(body.Queries, isPLpgSQL && isParsed && !body.BuildsSQL, script.FunctionBody(statements[0].Node))
 }
 
 func readCode(queries []script.Query, isComplete bool, code string) (found []Effect) {
@@ -150,7 +152,7 @@ func listPossibleCalls(sql string) (calls []Effect) {
 			name = ops.UnquoteName(sql[:length])
 		case isInRows && name != "" && sql[0] == '(' && !isListed[name]:
 			isListed[name] = true
-			calls = append(calls, Effect{Action: Call, Object: Function, Name: name})
+			calls = append(calls, Effect{Action: Call, Object: Function, Name: name, IsGuess: true})
 		default:
 			name = ""
 		}

@@ -76,6 +76,7 @@ type Effect struct {
 	IsInline    bool // a constraint in the definition of a new table or column
 	IsFromQuery bool // a query gives the rows of Insert, or of a new table
 	KeepsValues bool // Update only fills NULLs, or Retype only casts
+	IsGuess     bool // Call has a name that may be no function
 	IsInCode    bool // in a called function, or in an expression of a DO block
 
 	Node    *pg.Node          // defines or names the object, for details. Of Unknown and Other, it is the statement
@@ -90,11 +91,11 @@ type Effect struct {
 // Only a query can be without effects.
 func OfTree(n *pg.Node) []Effect {
 	found := readDefinition(n)
+	if len(found) == 0 && !IsQuery(n) {
+		found = []Effect{{Action: Other, Node: n}}
+	}
 	if IsQuery(n) || n.GetExplainStmt() != nil || n.GetCopyStmt() != nil {
 		found = append(found, readQuery(n)...)
-	}
-	if len(found) == 0 && !IsQuery(n) {
-		return []Effect{{Action: Other, Node: n}}
 	}
 	return found
 }

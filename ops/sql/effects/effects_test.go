@@ -29,7 +29,7 @@ func TestReaderFindsEffectsOfStatements(t *testing.T) {
 		{"INSERT INTO a VALUES (1) ON CONFLICT (id) DO UPDATE SET x = 1", "insert a, update a.x"},
 		{"MERGE INTO a USING b ON true WHEN MATCHED THEN DELETE", "delete a, read b"},
 		{"CREATE TABLE c AS WITH d AS (DELETE FROM a) SELECT", "create c, delete a"},
-		{"EXPLAIN ANALYZE DELETE FROM a", "delete a"},
+		{"EXPLAIN ANALYZE DELETE FROM a", "other, delete a"},
 		{"TRUNCATE a, b", "truncate a, truncate b"},
 		{"SELECT 'DELETE FROM a'", ""},
 		{"SET lock_timeout = 1; EXECUTE p", "other, unknown"},
@@ -47,6 +47,8 @@ func TestReaderFindsEffectsOfStatements(t *testing.T) {
 		{"DO $$ BEGIN EXECUTE 'DELETE FROM a'; END $$", "delete a"},
 		{"DO $$ BEGIN DELETE FROM a; EXECUTE 'DELETE FROM ' || 'b'; END $$", "delete a, unknown"},
 		{"DO LANGUAGE plperl $$ 1 $$", "unknown"},
+		{"CREATE FUNCTION f() RETURNS int LANGUAGE c AS 'lib', 'f'; SELECT f()", "create f, call f, unknown"},
+		{"CREATE FUNCTION f() RETURNS int LANGUAGE plperl AS 'return 1'; SELECT f()", "create f, call f, unknown"},
 		{function, "create f"},
 		{function + "INSERT INTO b (x) VALUES (1), (f())", "create f, insert b, call f, delete a, call f"},
 	} {
@@ -73,6 +75,34 @@ func TestTrackerKnowsWhatIsNew(t *testing.T) {
 		}
 		if got := tracker.IsNew(readSQL("UPDATE a SET x = 1")[0]); got != want {
 			t.Errorf("%s: a.x is new = %t, want %t", sql, got, want)
+		}
+	}
+}
+
+var readableFunctions = []string{
+	"() RETURNS trigger AS $$ BEGIN NEW.updated_at := now(); DELETE FROM a; RETURN NEW; END $$",
+	`() RETURNS trigger AS $$ BEGIN NEW."updatedAt" = now(); SELECT 1 INTO NEW.n; DELETE FROM a; RETURN NULL; END $$`,
+	"() RETURNS trigger AS $$ BEGIN CASE TG_OP WHEN 'INSERT' THEN DELETE FROM a; END CASE; RETURN OLD; END $$",
+	"() RETURNS trigger AS $$ DECLARE r s.b%ROWTYPE; BEGIN r.n := 1; DELETE FROM a; RETURN NEW; END $$",
+	"() RETURNS trigger AS $$ DECLARE r s.b; BEGIN SELECT 1 INTO r.n; DELETE FROM a; RETURN r; END $$",
+	`() RETURNS trigger AS $$ DECLARE r s.b; BEGIN r."userId" := 1; DELETE FROM a; RETURN r; END $$`,
+	"() RETURNS trigger AS $$ DECLARE m s.mood[]; n b.n%TYPE; BEGIN m[1] := 'x'; DELETE FROM a; RETURN NEW; END $$",
+	"() RETURNS trigger AS $$ DECLARE t text; BEGIN FOREACH t IN ARRAY TG_ARGV LOOP DELETE FROM a; END LOOP; END $$",
+	"() RETURNS void AS $$ DECLARE c CURSOR FOR TABLE b; BEGIN FOR r IN c LOOP DELETE FROM a; END LOOP; END $$",
+	"() RETURNS void AS $$ DECLARE c refcursor; BEGIN OPEN c FOR TABLE b; CLOSE c; DELETE FROM a; END $$",
+	"(OUT n integer) RETURNS integer AS $$ BEGIN DELETE FROM a; GET DIAGNOSTICS n = ROW_COUNT; RETURN; END $$",
+	"() RETURNS TABLE(n integer) AS $$ BEGIN DELETE FROM a RETURNING id INTO n; RETURN NEXT; END $$",
+	"(integer, r s.b) RETURNS SETOF s.b AS $$ DECLARE n ALIAS FOR $1; BEGIN DELETE FROM a; RETURN NEXT r; END $$",
+	"(integer) RETURNS integer AS $$ BEGIN $1 := 2; DELETE FROM a; RETURN $1; END $$",
+	"() RETURNS trigger AS $$ BEGIN DELETE FROM a; EXCEPTION WHEN unique_violation THEN RAISE; END $$",
+}
+
+func TestFunctionsAreReadWithoutTheirTypes(t *testing.T) {
+	for _, function := range readableFunctions {
+		found := OfFunction("CREATE FUNCTION f" + function + " LANGUAGE plpgsql")
+		found = ops.Filter(found, func(e Effect) bool { return !e.Is(Call, Read) })
+		if got := strings.Join(ops.Map(found, formatEffect), ", "); got != "delete a" {
+			t.Errorf("%s: got %q, want only the deletion", function, got)
 		}
 	}
 }
