@@ -1,12 +1,15 @@
 package tablerows
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/sql/effects"
 	"github.com/dbbot/dbbot/ops/sql/script"
 )
 
@@ -30,12 +33,6 @@ type MissedFile struct {
 }
 
 type TableColumn struct{ Table, Column string }
-
-// laterEffect is an effect of a later file on one table.
-type laterEffect struct {
-	fileEffect
-	file string
-}
 
 // functionDefinitionsSQL selects the functions and procedures of the application that a file can call.
 const functionDefinitionsSQL = `SELECT proname::text, pg_catalog.array_agg(pg_catalog.pg_get_functiondef(p.oid))
@@ -61,14 +58,14 @@ func (c *comparison) findMissedFiles(ctx context.Context, plan *writePlan) (miss
 		return nil, err
 	}
 
-	reader := newEffectReader(definitions)
+	reader := effects.NewReader(definitions)
 	for _, later := range c.source.LaterFiles {
-		effects := reader.readFile(later.Script)
+		found := selectEffectsOnRows(reader.ReadFile(later.Name, later.Script))
 		setsSearchPath := slices.ContainsFunc(later.Script.Statements, changesSearchPath)
 
 		file := MissedFile{Name: later.Name}
 		for _, t := range tables {
-			c.addEffectsOnTable(&file, t.pair, t.collectEffects(later.Name, effects, setsSearchPath))
+			c.addEffectsOnTable(&file, t.pair, t.collectEffects(found, setsSearchPath))
 		}
 		if len(file.Written)+len(file.Read)+len(file.MaybeWritten) > 0 {
 			missed = append(missed, file)
@@ -82,17 +79,12 @@ func changesSearchPath(s script.Statement) bool {
 }
 
 // addEffectsOnTable ignores a file that only assigns to other columns than the selected ones.
-func (c *comparison) addEffectsOnTable(file *MissedFile, pair *tablePair, effects []laterEffect) {
-	has := func(kind effectKind) bool {
-		return slices.ContainsFunc(effects, func(e laterEffect) bool { return e.kind == kind })
+func (c *comparison) addEffectsOnTable(file *MissedFile, pair *tablePair, found []effects.Effect) {
+	has := func(actions ...effects.Action) bool {
+		return slices.ContainsFunc(found, func(e effects.Effect) bool { return e.Is(actions...) })
 	}
-
-	var written []string
-	for _, effect := range effects {
-		if effect.kind == writesRows && effect.column != "" {
-			written = append(written, effect.column)
-		}
-	}
+	written := ops.Map(ops.Filter(found, assignsValues), func(e effects.Effect) string { return e.Name })
+	deletesRows := has(effects.Delete, effects.Truncate)
 
 	restored := pair.live.writableColumns()
 	isOfOtherColumns := false
@@ -110,18 +102,22 @@ func (c *comparison) addEffectsOnTable(file *MissedFile, pair *tablePair, effect
 	}
 
 	switch {
-	case (has(writesRows) || has(deletesRows) || has(insertsRows)) && !isOfOtherColumns:
+	case (len(written) > 0 || deletesRows || has(effects.Insert)) && !isOfOtherColumns:
 		file.Written = append(file.Written, pair.Table)
-	case has(hidesWrites):
+	case has(effects.Unknown):
 		file.MaybeWritten = append(file.MaybeWritten, pair.Table)
-	case has(fillsOtherTable) && !isOfOtherColumns:
+	case has(effects.Read) && !isOfOtherColumns:
 		file.Read = append(file.Read, pair.Table)
 	default:
 		return
 	}
 
-	replacesRows := has(deletesRows) && has(insertsRows)
-	file.NeedsValues = file.NeedsValues || replacesRows || has(writesRows) || has(hidesWrites) || has(fillsOtherTable)
+	replacesRows := deletesRows && has(effects.Insert)
+	file.NeedsValues = file.NeedsValues || replacesRows || len(written) > 0 || has(effects.Unknown, effects.Read)
+}
+
+func assignsValues(e effects.Effect) bool {
+	return e.Is(effects.Update) || (e.Is(effects.Retype) && !e.KeepsValues)
 }
 
 // namedTable is a restored table with the names under which a file can reach its rows.
@@ -168,22 +164,23 @@ func (c *comparison) readNamesOfRestoredTables(ctx context.Context, plan *writeP
 }
 
 // collectEffects keeps the effects of a file that concern the table, and returns them.
-func (n *namedTable) collectEffects(file string, effects []fileEffect, setsSearchPath bool) []laterEffect {
+func (n *namedTable) collectEffects(found []effects.Effect, setsSearchPath bool) []effects.Effect {
 	first := len(n.pair.laterEffects)
-	for _, effect := range effects {
+	for _, e := range found {
 		isMeant := func(r relationName) bool {
-			isOnSearchPath := effect.table.schema == "" && (setsSearchPath || !r.NeedsSchema)
-			isAboutRows := !r.IsView || effect.kind != renamesColumn
-			return r.Name == effect.table.name && (r.Schema == effect.table.schema || isOnSearchPath) && isAboutRows
+			schema := e.Table.GetSchemaname()
+			isOnSearchPath := schema == "" && (setsSearchPath || !r.NeedsSchema)
+			isAboutRows := !r.IsView || !e.Is(effects.Rename) || e.Object != effects.Column
+			return r.Name == e.Table.GetRelname() && (r.Schema == schema || isOnSearchPath) && isAboutRows
 		}
-		if effect.table.name != "" && !slices.ContainsFunc(n.names, isMeant) {
+		if e.Table != nil && !slices.ContainsFunc(n.names, isMeant) {
 			continue
 		}
 
-		if effect.kind == renamesTable {
-			n.names = append(n.names, relationName{Schema: n.pair.copied.Schema, Name: effect.newName})
+		if e.Is(effects.Rename) && e.Object == effects.Table {
+			n.names = append(n.names, relationName{Schema: cmp.Or(e.NewSchema, n.pair.copied.Schema), Name: e.NewName})
 		}
-		n.pair.laterEffects = append(n.pair.laterEffects, laterEffect{effect, file})
+		n.pair.laterEffects = append(n.pair.laterEffects, e)
 	}
 	return n.pair.laterEffects[first:]
 }
@@ -198,26 +195,25 @@ type columnHistory struct {
 
 // traceColumn follows a column of the copy through the later files.
 func (t *tablePair) traceColumn(copiedName string) columnHistory {
-	history := columnHistory{name: copiedName}
-	writers := map[string]string{} // by the present names of all columns, because one may take the name of another
+	var columns effects.Tracker
+	copied := columns.FindOrAdd(copiedName)
 
-	for _, effect := range t.laterEffects {
-		switch effect.kind {
-		case hidesWrites:
-			history.hasGaps = true
-		case writesRows:
-			writers[effect.column] = effect.file
-		case castsColumn:
-			history.isCast = history.isCast || effect.column == history.name
-		case renamesColumn:
-			writers[effect.newName] = writers[effect.column]
-			delete(writers, effect.column)
-			if effect.column == history.name {
-				history.name = effect.newName
-			}
+	var history columnHistory
+	for _, e := range t.laterEffects {
+		history.hasGaps = history.hasGaps || e.Is(effects.Unknown)
+		if e.Object == effects.Column {
+			columns.TrackColumn(e)
 		}
 	}
 
-	history.writtenBy = writers[history.name]
+	history.name = copied.Name
+	history.isCast = slices.ContainsFunc(copied.Effects, func(e effects.Effect) bool {
+		return e.Is(effects.Retype) && e.KeepsValues
+	})
+	for _, e := range cmp.Or(columns.Find(copied.Name), copied).Effects { // another column may have taken the name
+		if assignsValues(e) {
+			history.writtenBy = e.File
+		}
+	}
 	return history
 }

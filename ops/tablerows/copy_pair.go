@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/sql/effects"
 )
 
 // tablePair is a table of the copy and the live table with the same rows.
@@ -16,7 +17,7 @@ type tablePair struct {
 
 	newValuesSQL   map[string]string // the texts that returning rows get in place of values of the copy, by column
 	similarColumns map[string]string // for a new column, the one of the copy that it equals in some rows
-	laterEffects   []laterEffect     // only in a preview
+	laterEffects   []effects.Effect  // only in a preview
 
 	// These are rows of the copy.
 	missing      addressSet // that return

@@ -1,6 +1,7 @@
 package tablerows
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -9,6 +10,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/sql/effects"
+	"github.com/dbbot/dbbot/ops/sql/script"
 )
 
 // TriggerEffect names the tables that triggers, rules and functions may change during a statement. It is stored in plans.
@@ -56,7 +59,8 @@ func searchTriggers(ctx context.Context, c *catalog, events []tableEvent, sql st
 			return nil, err
 		}
 	}
-	return search, search.visitCalls(ctx, scanBody(sql).calls, "")
+	found := effects.NewReader(nil).ReadFile("", script.Parse([]byte(sql)))
+	return search, search.visitCalls(ctx, found, "")
 }
 
 func (t *triggerSearch) visitEvent(ctx context.Context, event tableEvent) error {
@@ -84,14 +88,14 @@ func (t *triggerSearch) visitEvent(ctx context.Context, event tableEvent) error 
 	return t.visitFunctions(ctx, event.table.DefaultFunctions)
 }
 
-// functionSQL returns the language of a function, its text, and its own search path if it has one.
-const functionSQL = `SELECT lanname::text, coalesce(pg_catalog.pg_get_function_sqlbody(p.oid), prosrc),
+// functionSQL returns the language of a function, its definition, and its own search path if it has one.
+const functionSQL = `SELECT lanname::text, pg_catalog.pg_get_functiondef(p.oid),
 		coalesce((SELECT substr(setting, length('search_path=') + 1) FROM unnest(proconfig) setting WHERE setting LIKE 'search\_path=%'), '')
 	FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_language l ON l.oid = prolang WHERE p.oid = $1::bigint::oid`
 
 func (t *triggerSearch) visitFunction(ctx context.Context, oid int64) (isCompiled bool, err error) {
-	var language, body, searchPath string
-	if err := t.catalog.conn.QueryRow(ctx, functionSQL, oid).Scan(&language, &body, &searchPath); err != nil {
+	var language, definition, searchPath string
+	if err := t.catalog.conn.QueryRow(ctx, functionSQL, oid).Scan(&language, &definition, &searchPath); err != nil {
 		return false, err
 	}
 	isCompiled = language == "c" || language == "internal"
@@ -100,27 +104,35 @@ func (t *triggerSearch) visitFunction(ctx context.Context, oid int64) (isCompile
 	}
 	t.visitedFunctions[oid] = true
 
-	effects := bodyEffects{isDynamic: true}
-	if language == "sql" || language == "plpgsql" {
-		effects = scanBody(body)
-	}
-	t.isIncomplete = t.isIncomplete || effects.isDynamic
+	found := effects.OfFunction(definition)
+	for _, e := range found {
+		t.isIncomplete = t.isIncomplete || e.Is(effects.Unknown)
+		if !e.WritesRows() {
+			continue
+		}
 
-	for _, write := range effects.writes {
-		oids, err := t.resolveNames(ctx, resolveTablesSQL, []objectName{write.table}, searchPath)
+		oids, err := t.resolveNames(ctx, resolveTablesSQL, []effects.Effect{e}, searchPath)
 		if err != nil {
 			return false, err
 		}
 		for _, oid := range oids {
-			if err := t.visitWrite(ctx, oid, write.kinds); err != nil {
+			if err := t.visitWrite(ctx, oid, kindsOfActions[e.Action]); err != nil {
 				return false, err
 			}
 		}
 	}
-	return false, t.visitCalls(ctx, effects.calls, searchPath)
+	return false, t.visitCalls(ctx, found, searchPath)
 }
 
-func (t *triggerSearch) visitCalls(ctx context.Context, calls []objectName, searchPath string) error {
+var kindsOfActions = map[effects.Action]writeKinds{
+	effects.Insert:   inserts,
+	effects.Update:   updates,
+	effects.Delete:   deletes,
+	effects.Truncate: deletes,
+}
+
+func (t *triggerSearch) visitCalls(ctx context.Context, found []effects.Effect, searchPath string) error {
+	calls := ops.Filter(found, func(e effects.Effect) bool { return e.Is(effects.Call) })
 	oids, err := t.resolveNames(ctx, resolveFunctionsSQL, calls, searchPath)
 	if err != nil {
 		return err
@@ -180,12 +192,16 @@ const (
 		JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace WHERE p.provolatile = 'v' AND ` + hasSchemaSQL
 )
 
-func (t *triggerSearch) resolveNames(ctx context.Context, sql string, names []objectName, searchPath string) ([]int64, error) {
-	if len(names) == 0 {
+// resolveNames returns the OIDs of the tables or functions of some effects.
+func (t *triggerSearch) resolveNames(
+	ctx context.Context, sql string, named []effects.Effect, searchPath string,
+) ([]int64, error) {
+	if len(named) == 0 {
 		return nil, nil
 	}
-	schemas := ops.Map(names, func(n objectName) string { return n.schema })
-	found, _ := t.catalog.conn.Query(ctx, sql, schemas, ops.Map(names, func(n objectName) string { return n.name }), searchPath)
+	schemas := ops.Map(named, func(e effects.Effect) string { return cmp.Or(e.Table.GetSchemaname(), e.Schema) })
+	names := ops.Map(named, func(e effects.Effect) string { return cmp.Or(e.Table.GetRelname(), e.Name) })
+	found, _ := t.catalog.conn.Query(ctx, sql, schemas, names, searchPath)
 	return pgx.CollectRows(found, pgx.RowTo[int64])
 }
 
