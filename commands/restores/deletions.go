@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
+	"github.com/dbbot/dbbot/ops/sql/effects"
 	"github.com/dbbot/dbbot/ops/sql/script"
 )
 
@@ -84,8 +85,8 @@ func readDeletion(run approval.Request) (deletion Deletion, mayHaveDeleted bool,
 
 	var plan rowPlan
 	err := json.Unmarshal(run.Plan, &plan)
-	isDelete := func(s script.Statement) bool { return s.Node.GetDeleteStmt() != nil }
-	deletion.HasDelete = slices.ContainsFunc(script.Parse([]byte(plan.SQL)).Statements, isDelete)
+	found := effects.NewReader(nil).ReadFile("", script.Parse([]byte(plan.SQL)))
+	deletion.HasDelete = slices.ContainsFunc(found, func(e effects.Effect) bool { return e.Is(effects.Delete) })
 	return deletion, true, err
 }
 

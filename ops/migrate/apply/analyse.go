@@ -11,7 +11,7 @@ import (
 	pg_query "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/sql/script"
+	"github.com/dbbot/dbbot/ops/sql/effects"
 )
 
 // analyseTimeout limits the time for updating the planner's statistics after a run. Autovacuum updates the others a
@@ -71,8 +71,8 @@ func (r *run) analyseTable(ctx context.Context, name string) (exists bool, err e
 func tablesToAnalyse(steps []PreparedStep) []string {
 	var names []string
 	for _, p := range steps {
-		for _, s := range p.Script.Statements {
-			name := quoteTable(tableWithStaleStatistics(s))
+		for _, e := range ops.Filter(effects.NewReader(nil).ReadFile("", p.Script), outdatesStatistics) {
+			name := quoteTable(e.Table)
 			if name != "" && !slices.Contains(names, name) {
 				names = append(names, name)
 			}
@@ -86,32 +86,10 @@ func quoteTable(table *pg_query.RangeVar) string {
 	return slices.DeleteFunc(name, func(part string) bool { return part == "" }).Sanitize()
 }
 
-func tableWithStaleStatistics(s script.Statement) *pg_query.RangeVar {
-	switch n := s.Node.GetNode().(type) {
-	case *pg_query.Node_AlterTableStmt:
-		if slices.ContainsFunc(n.AlterTableStmt.GetCmds(), func(c *pg_query.Node) bool {
-			return c.GetAlterTableCmd().GetSubtype() == pg_query.AlterTableType_AT_AlterColumnType
-		}) {
-			return n.AlterTableStmt.GetRelation()
-		}
-	case *pg_query.Node_IndexStmt:
-		if slices.ContainsFunc(n.IndexStmt.GetIndexParams(), func(p *pg_query.Node) bool { return p.GetIndexElem().GetExpr() != nil }) {
-			return n.IndexStmt.GetRelation()
-		}
-	case *pg_query.Node_CreateStatsStmt:
-		if tables := n.CreateStatsStmt.GetRelations(); len(tables) > 0 {
-			return tables[0].GetRangeVar()
-		}
-	case *pg_query.Node_CreateTableAsStmt:
-		return n.CreateTableAsStmt.GetInto().GetRel()
-	case *pg_query.Node_InsertStmt:
-		if len(n.InsertStmt.GetSelectStmt().GetSelectStmt().GetFromClause()) > 0 { // more than a few VALUES
-			return n.InsertStmt.GetRelation()
-		}
-	case *pg_query.Node_UpdateStmt:
-		return n.UpdateStmt.GetRelation()
-	case *pg_query.Node_DeleteStmt:
-		return n.DeleteStmt.GetRelation()
-	}
-	return nil
+// outdatesStatistics ignores a few inserted VALUES and unreadable code, which autovacuum covers.
+func outdatesStatistics(e effects.Effect) bool {
+	isExpression := func(p *pg_query.Node) bool { return p.GetIndexElem().GetExpr() != nil }
+	hasExpression := slices.ContainsFunc(e.Node.GetIndexStmt().GetIndexParams(), isExpression)
+	addsStatistics := hasExpression || e.Node.GetCreateStatsStmt() != nil
+	return addsStatistics || e.IsFromQuery || e.Is(effects.Retype, effects.Update, effects.Delete)
 }
