@@ -9,20 +9,16 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/sql/effects"
 	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
 // collector finds the changes of statements, and keeps each once.
 type collector struct {
-	changes   []tableChange
-	seen      map[tableChange]bool
-	newTables map[string]bool
-}
-
-// add takes an empty table for an object that belongs to none.
-func (c *collector) add(table string, found change) {
-	c.addOnce(tableChange{change: found, table: table, isOfNewTable: c.newTables[table]})
+	changes []tableChange
+	seen    map[tableChange]bool
+	tables  effects.Tracker
 }
 
 func (c *collector) addOnce(found tableChange) {
@@ -32,154 +28,114 @@ func (c *collector) addOnce(found tableChange) {
 	}
 }
 
-// addToTable skips what only completes a table that the same statements create.
-func (c *collector) addToTable(table string, found change) {
-	if !c.newTables[table] || found.action < enableRowSecurity {
-		c.add(table, found)
-	}
-}
-
 func (c *collector) addStatement(s script.Statement) {
-	switch n := s.Node.GetNode().(type) {
-	case *pg.Node_TransactionStmt, *pg.Node_VariableSetStmt:
-	case *pg.Node_CreateStmt:
-		table := relationName(n.CreateStmt.GetRelation())
-		c.add(table, change{create, "table", table})
-		c.newTables[table] = !n.CreateStmt.GetIfNotExists() // otherwise the table may exist, with rows
-	case *pg.Node_IndexStmt:
-		table := relationName(n.IndexStmt.GetRelation())
-		c.addToTable(table, change{create, "index", describeIndex(n.IndexStmt)})
-	case *pg.Node_AlterTableStmt:
-		for _, command := range sqltree.AlterCommands(s.Node) {
-			table := relationName(n.AlterTableStmt.GetRelation())
-			c.addToTable(table, alterTableChange(nounOfTag(s.Tag), table, command))
+	if s.Node.GetTransactionStmt() != nil || s.Node.GetVariableSetStmt() != nil {
+		return
+	}
+
+	found := effects.OfTree(s.Node)
+	if s.Node.GetCallStmt() != nil || s.Node.GetSelectStmt() != nil { // it may call any function
+		found = append(found, effects.Effect{Action: effects.Unknown})
+	}
+	for _, e := range found {
+		if !e.Is(effects.Read, effects.Call) && !e.IsInline {
+			c.addEffect(s, e)
 		}
-	case *pg.Node_DropStmt:
-		c.addDrop(nounOfTag(s.Tag), n.DropStmt)
-	case *pg.Node_RenameStmt:
-		c.add(relationName(n.RenameStmt.GetRelation()), renameChange(nounOfTag(s.Tag), n.RenameStmt))
-	case *pg.Node_TruncateStmt:
-		for _, table := range n.TruncateStmt.GetRelations() {
-			name := relationName(table.GetRangeVar())
-			c.add(name, change{truncate, "table", name})
-		}
-	case *pg.Node_GrantStmt:
-		c.addGrant(n.GrantStmt)
-	case *pg.Node_CreateTableAsStmt:
-		table := relationName(sqltree.CreatedRelation(s.Node))
-		c.add(table, change{create, objectNoun(n.CreateTableAsStmt.GetObjtype()), table})
-		c.addRowChanges(n.CreateTableAsStmt.GetQuery())
-	case *pg.Node_InsertStmt, *pg.Node_UpdateStmt, *pg.Node_DeleteStmt, *pg.Node_MergeStmt:
-		c.addRowChanges(s.Node)
-	case *pg.Node_SelectStmt:
-		c.addRowChanges(s.Node)
-		c.add("", otherChange(s)) // it may call any function
-	default:
-		table := cmp.Or(s.Node.GetCreatePolicyStmt().GetTable(), s.Node.GetCreateTrigStmt().GetRelation())
-		c.add(relationName(table), otherChange(s))
+		c.tables.Track(e)
 	}
 }
 
-// addRowChanges also finds the changes in a WITH clause.
-func (c *collector) addRowChanges(statement *pg.Node) {
-	addRows := func(a action, relation *pg.RangeVar) {
-		table := relationName(relation)
-		c.addToTable(table, change{a, "table", table})
+// addEffect skips what only completes a table that the same statements create.
+func (c *collector) addEffect(s script.Statement, e effects.Effect) {
+	found := tableChange{change: describeEffect(s, e)}
+	if e.Object != effects.EnumValue && (e.Object == effects.Table || e.Command != nil || !e.IsOfRelation()) {
+		found.table = relationName(e.Table)
+		found.isOfNewTable = c.tables.IsNew(effects.Effect{Table: e.Table})
 	}
+	found.dropsUnusedType = e.Is(effects.Drop) && e.Node.GetTypeName() != nil && !e.Cascades
 
-	sqltree.Walk(statement, func(node *pg.Node) {
-		switch n := node.GetNode().(type) {
-		case *pg.Node_DeleteStmt:
-			addRows(deleteRows, n.DeleteStmt.GetRelation())
-		case *pg.Node_UpdateStmt:
-			addRows(updateRows, n.UpdateStmt.GetRelation())
-		case *pg.Node_InsertStmt:
-			addRows(insertRows, n.InsertStmt.GetRelation())
-			if n.InsertStmt.GetOnConflictClause().GetAction() == pg.OnConflictAction_ONCONFLICT_UPDATE {
-				addRows(updateRows, n.InsertStmt.GetRelation())
-			}
-		case *pg.Node_MergeStmt:
-			for _, clause := range n.MergeStmt.GetMergeWhenClauses() {
-				if a, changesRows := mergeActions[clause.GetMergeWhenClause().GetCommandType()]; changesRows {
-					addRows(a, n.MergeStmt.GetRelation())
-				}
-			}
-		}
-	})
+	completesTable := e.Command != nil || e.Object == effects.Index || e.Is(effects.Insert)
+	if !found.isOfNewTable || !completesTable || found.action < enableRowSecurity {
+		c.addOnce(found)
+	}
 }
 
-var mergeActions = map[pg.CmdType]action{
-	pg.CmdType_CMD_DELETE: deleteRows, pg.CmdType_CMD_UPDATE: updateRows, pg.CmdType_CMD_INSERT: insertRows,
+var actions = map[effects.Action]action{
+	effects.Insert:     insertRows,
+	effects.Update:     updateRows,
+	effects.Delete:     deleteRows,
+	effects.Truncate:   truncate,
+	effects.Create:     create,
+	effects.Drop:       drop,
+	effects.Rename:     rename,
+	effects.Grant:      grant,
+	effects.Revoke:     revoke,
+	effects.Retype:     changeType,
+	effects.SetNotNull: require,
 }
 
 // nounsWithoutData are the objects whose removal loses no rows, unless it cascades.
 var nounsWithoutData = []string{"index", "view", "function", "procedure", "trigger", "policy", "rule", "statistics"}
 
-func (c *collector) addDrop(noun string, s *pg.DropStmt) {
-	a, cascades := drop, s.GetBehavior() == pg.DropBehavior_DROP_CASCADE
-	if slices.Contains(nounsWithoutData, noun) && !cascades {
-		a = dropRule
+func describeEffect(s script.Statement, e effects.Effect) change {
+	a, isKnown := actions[e.Action]
+	if !isKnown {
+		a = alter
+	}
+	c := change{action: a, noun: nounOfTag(s.Tag), name: nameObject(e)}
+
+	switch {
+	case e.WritesRows():
+		return change{a, "table", relationName(e.Table)}
+	case e.Command == nil && !isKnown:
+		return describeOtherStatement(s)
+	case e.Object == effects.Constraint && e.Is(effects.Create):
+		noun := cmp.Or(constraintNouns[e.Node.GetConstraint().GetContype()], "constraint")
+		return change{add, noun, cmp.Or(e.Name, formatUnnamedConstraint(relationName(e.Table)))}
+	case e.Object == effects.Index && e.Is(effects.Create):
+		c.name = describeIndex(e.Node.GetIndexStmt())
+	case e.Is(effects.Grant, effects.Revoke) && e.Object == effects.Schema && e.Cascades:
+		c.noun = "whole schema"
+	case objectNouns[e.Object] != "":
+		c.noun = objectNouns[e.Object]
+	case e.Is(effects.Grant, effects.Revoke), e.IsOfRelation() && e.Is(effects.Create):
+		c.noun = objectNoun(e.Object)
 	}
 
-	for _, object := range s.GetObjects() {
-		table := findDroppedObjectTable(s.GetRemoveType(), object)
-		c.addOnce(tableChange{
-			change: change{a, noun, objectName(object)}, table: table, isOfNewTable: c.newTables[table],
-			dropsUnusedType: object.GetTypeName() != nil && !cascades,
-		})
+	switch {
+	case e.Is(effects.Rename):
+		c.name += " to " + strings.TrimPrefix(e.NewSchema+"."+e.NewName, ".")
+	case e.MayReplace:
+		c.action = replace
+	case e.Is(effects.Create) && objectNouns[e.Object] != "":
+		c.action = add
+	case e.Is(effects.Drop) && (c.noun == "constraint" || (slices.Contains(nounsWithoutData, c.noun) && !e.Cascades)):
+		c.action = dropRule
+	case e.Command.GetSubtype() == pg.AlterTableType_AT_EnableRowSecurity:
+		c.action = enableRowSecurity
+	case e.Command.GetSubtype() == pg.AlterTableType_AT_DisableRowSecurity:
+		c.action = disableRowSecurity
 	}
+	return c
 }
 
-func findDroppedObjectTable(kind pg.ObjectType, object *pg.Node) string {
-	switch kind {
-	case pg.ObjectType_OBJECT_TABLE:
-		return objectName(object)
-	case pg.ObjectType_OBJECT_POLICY, pg.ObjectType_OBJECT_TRIGGER:
-		parts := sqltree.NameParts(object)
-		return joinName(parts[:len(parts)-1]...)
-	}
-	return ""
+// objectNouns has the objects that are parts of another one, which their command tag names instead.
+var objectNouns = map[pg.ObjectType]string{
+	effects.Column:     "column",
+	effects.Constraint: "constraint",
+	effects.EnumValue:  "enum value",
 }
 
-func (c *collector) addGrant(s *pg.GrantStmt) {
-	a, noun := revoke, objectNoun(s.GetObjtype())
-	if s.GetIsGrant() {
-		a = grant
+// nameObject adds the table only where people expect it.
+func nameObject(e effects.Effect) string {
+	isOfTable := e.Object == effects.Column || e.Object == effects.EnumValue
+	switch {
+	case e.Name == "":
+		return relationName(e.Table)
+	case e.Table != nil && (isOfTable || (e.Is(effects.Drop) && e.Command == nil)):
+		return relationName(e.Table) + "." + e.Name
 	}
-	if s.GetTargtype() == pg.GrantTargetType_ACL_TARGET_ALL_IN_SCHEMA {
-		noun = "whole schema"
-	}
-	for _, object := range s.GetObjects() {
-		c.add(relationName(object.GetRangeVar()), change{a, noun, objectName(object)})
-	}
-}
-
-// alterTableChange takes the noun of the statement, because the same commands also change views and indexes.
-func alterTableChange(noun, table string, command *pg.AlterTableCmd) change {
-	column := table + "." + command.GetName()
-	switch command.GetSubtype() {
-	case pg.AlterTableType_AT_AddColumn:
-		return change{add, "column", table + "." + command.GetDef().GetColumnDef().GetColname()}
-	case pg.AlterTableType_AT_DropColumn:
-		return change{drop, "column", column}
-	case pg.AlterTableType_AT_AlterColumnType:
-		return change{changeType, "column", column}
-	case pg.AlterTableType_AT_SetNotNull:
-		return change{require, "column", column}
-	case pg.AlterTableType_AT_DropNotNull, pg.AlterTableType_AT_ColumnDefault:
-		return change{alter, "column", column}
-	case pg.AlterTableType_AT_AddConstraint:
-		constraint := command.GetDef().GetConstraint()
-		noun := cmp.Or(constraintNouns[constraint.GetContype()], "constraint")
-		return change{add, noun, cmp.Or(constraint.GetConname(), formatUnnamedConstraint(table))}
-	case pg.AlterTableType_AT_DropConstraint:
-		return change{dropRule, "constraint", command.GetName()}
-	case pg.AlterTableType_AT_EnableRowSecurity:
-		return change{enableRowSecurity, noun, table}
-	case pg.AlterTableType_AT_DisableRowSecurity:
-		return change{disableRowSecurity, noun, table}
-	}
-	return change{alter, noun, table}
+	return joinName(e.Schema, e.Name)
 }
 
 var constraintNouns = map[pg.ConstrType]string{
@@ -193,66 +149,23 @@ func isConstraintNoun(noun string) bool {
 
 func formatUnnamedConstraint(table string) string { return "to " + table }
 
-func renameChange(noun string, s *pg.RenameStmt) change {
-	oldName := relationName(s.GetRelation())
-	switch {
-	case s.GetRenameType() == pg.ObjectType_OBJECT_COLUMN:
-		noun, oldName = "column", oldName+"."+s.GetSubname()
-	case s.GetRenameType() == pg.ObjectType_OBJECT_TABCONSTRAINT:
-		noun, oldName = "constraint", s.GetSubname()
-	case s.GetSubname() != "":
-		oldName = s.GetSubname()
-	case s.GetObject() != nil:
-		oldName = objectName(s.GetObject())
-	}
-	return change{rename, noun, oldName + " to " + s.GetNewname()}
-}
-
-// otherChange describes a statement by its command tag, with the object's name for the common ones.
-func otherChange(s script.Statement) change {
+// describeOtherStatement uses the command tag.
+func describeOtherStatement(s script.Statement) change {
 	n, noun := s.Node, nounOfTag(s.Tag)
 	switch verb, _, _ := strings.Cut(s.Tag, " "); {
-	case n.GetAlterEnumStmt() != nil:
-		return enumChange(n.GetAlterEnumStmt())
-	case n.GetViewStmt().GetReplace(), n.GetCreateFunctionStmt().GetReplace(), n.GetCreateTrigStmt().GetReplace():
-		return change{replace, noun, createdName(n)}
 	case n.GetCommentStmt() != nil:
 		return change{comment, objectNoun(n.GetCommentStmt().GetObjtype()), objectName(n.GetCommentStmt().GetObject())}
-	case n.GetVacuumStmt() != nil:
-		tables := n.GetVacuumStmt().GetRels()
-		if len(tables) == 1 {
-			return change{maintain, s.Tag, "on " + relationName(tables[0].GetVacuumRelation().GetRelation())}
-		}
+	case len(n.GetVacuumStmt().GetRels()) == 1:
+		table := n.GetVacuumStmt().GetRels()[0].GetVacuumRelation().GetRelation()
+		return change{maintain, s.Tag, "on " + relationName(table)}
 	case n.GetDoStmt() != nil:
 		return change{action: run, noun: "DO block"}
 	case verb == "CREATE":
-		return change{create, noun, createdName(n)}
+		return change{action: create, noun: noun}
 	case verb == "DROP":
 		return change{action: drop, noun: strings.Replace(noun, "owned", "all that a role owns", 1)}
 	}
 	return change{action: run, noun: s.Tag + " statement"}
-}
-
-func enumChange(s *pg.AlterEnumStmt) change {
-	enum := joinName(sqltree.StringValues(s.GetTypeName())...)
-	if s.GetOldVal() != "" {
-		return change{rename, "enum value", enum + "." + s.GetOldVal() + " to " + s.GetNewVal()}
-	}
-	return change{add, "enum value", enum + "." + s.GetNewVal()}
-}
-
-// createdName returns "" for rare kinds of object.
-func createdName(n *pg.Node) string {
-	return cmp.Or(
-		relationName(n.GetViewStmt().GetView()),
-		relationName(n.GetCreateSeqStmt().GetSequence()),
-		joinName(sqltree.StringValues(n.GetCreateEnumStmt().GetTypeName())...),
-		joinName(sqltree.StringValues(n.GetCreateFunctionStmt().GetFuncname())...),
-		n.GetCreateTrigStmt().GetTrigname(),
-		n.GetCreatePolicyStmt().GetPolicyName(),
-		n.GetCreateSchemaStmt().GetSchemaname(),
-		n.GetCreateExtensionStmt().GetExtname(),
-		n.GetCreateRoleStmt().GetRole())
 }
 
 // describeIndex returns "on orders (customer_id)", which says more than the generated name of an index.
@@ -275,27 +188,14 @@ func objectNoun(kind pg.ObjectType) string {
 }
 
 func objectName(n *pg.Node) string {
-	switch {
-	case n.GetRangeVar() != nil:
-		return relationName(n.GetRangeVar())
-	case n.GetTypeName() != nil:
-		return joinName(sqltree.StringValues(n.GetTypeName().GetNames())...)
-	case n.GetObjectWithArgs() != nil:
-		return joinName(sqltree.StringValues(n.GetObjectWithArgs().GetObjname())...)
-	}
-	return joinName(sqltree.NameParts(n)...)
+	return joinName(append(sqltree.NameParts(n), sqltree.StringValues(n.GetObjectWithArgs().GetObjname())...)...)
 }
 
-func relationName(r *pg.RangeVar) string {
-	if r.GetSchemaname() == "" {
-		return r.GetRelname()
-	}
-	return joinName(r.GetSchemaname(), r.GetRelname())
-}
+func relationName(r *pg.RangeVar) string { return joinName(r.GetSchemaname(), r.GetRelname()) }
 
 // joinName leaves out the schema "public", which people expect anyway.
 func joinName(parts ...string) string {
-	if len(parts) > 1 && parts[0] == "public" {
+	if len(parts) > 1 && (parts[0] == "public" || parts[0] == "") {
 		parts = parts[1:]
 	}
 	return strings.Join(parts, ".")

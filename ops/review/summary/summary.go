@@ -23,10 +23,10 @@ type Summary struct{ changes []tableChange }
 
 // OfScripts summarizes files in the order in which they run. What is added to a new table belongs to its creation.
 func OfScripts(scripts ...script.Script) Summary {
-	c := collector{seen: map[tableChange]bool{}, newTables: map[string]bool{}}
+	c := collector{seen: map[tableChange]bool{}}
 	for _, s := range scripts {
 		if s.ParseError != "" {
-			c.add("", change{action: run, noun: "script", name: "that dbbot cannot read"})
+			c.addOnce(tableChange{change: change{action: run, noun: "script", name: "that dbbot cannot read"}})
 		}
 		for _, statement := range s.Statements {
 			for _, executed := range statement.ExecutedStatements() {

@@ -36,15 +36,7 @@ func readDefinition(n *pg.Node) (found []Effect) {
 			found = append(found, truncate)
 		}
 	case *pg.Node_GrantStmt:
-		action := Revoke
-		if s.GrantStmt.GetIsGrant() {
-			action = Grant
-		}
-		kind := s.GrantStmt.GetObjtype()
-		if s.GrantStmt.GetTargtype() == pg.GrantTargetType_ACL_TARGET_ALL_IN_SCHEMA {
-			kind = Schema
-		}
-		return ops.Map(s.GrantStmt.GetObjects(), func(o *pg.Node) Effect { return newEffect(action, kind, o) })
+		return ops.Map(s.GrantStmt.GetObjects(), func(object *pg.Node) Effect { return readGrant(s.GrantStmt, object) })
 	case *pg.Node_RenameStmt:
 		return []Effect{readRename(s.RenameStmt)}
 	case *pg.Node_AlterObjectSchemaStmt:
@@ -95,6 +87,18 @@ func newNameList(parts []*pg.Node) *pg.Node { return pg.MakeListNode(parts) }
 
 func newRelationNode(r *pg.RangeVar) *pg.Node { return &pg.Node{Node: &pg.Node_RangeVar{RangeVar: r}} }
 
+// readGrant gives a schema with Cascades for ALL … IN SCHEMA.
+func readGrant(s *pg.GrantStmt, object *pg.Node) Effect {
+	action := Revoke
+	if s.GetIsGrant() {
+		action = Grant
+	}
+	if s.GetTargtype() == pg.GrantTargetType_ACL_TARGET_ALL_IN_SCHEMA {
+		return Effect{Action: action, Object: Schema, Name: object.GetString_().GetSval(), Cascades: true}
+	}
+	return newEffect(action, s.GetObjtype(), object)
+}
+
 func readRename(s *pg.RenameStmt) Effect {
 	rename := newEffect(Rename, s.GetRenameType(), cmp.Or(sqltree.RenamedObject(s), newRelationNode(s.GetRelation())))
 	if s.GetSubname() != "" {
@@ -136,6 +140,7 @@ func readCreation(n *pg.Node) []Effect {
 		e = Effect{Object: Index, Table: s.IndexStmt.GetRelation(), Name: s.IndexStmt.GetIdxname()}
 	case *pg.Node_CreateStatsStmt:
 		e = Effect{Object: pg.ObjectType_OBJECT_STATISTIC_EXT, Table: s.CreateStatsStmt.GetRelations()[0].GetRangeVar()}
+		e.Name = sqltree.UnqualifiedName(s.CreateStatsStmt.GetDefnames())
 	case *pg.Node_CreatePolicyStmt:
 		e = Effect{Object: Policy, Table: s.CreatePolicyStmt.GetTable(), Name: s.CreatePolicyStmt.GetPolicyName()}
 	case *pg.Node_CreateTrigStmt:

@@ -119,9 +119,13 @@ func isRelation(kind pg.ObjectType) bool {
 		kind == pg.ObjectType_OBJECT_MATVIEW || kind == pg.ObjectType_OBJECT_FOREIGN_TABLE
 }
 
-// IsOfFunction reports whether the object is a function or a procedure.
-func (e Effect) IsOfFunction() bool {
-	return e.Object == Function || e.Object == pg.ObjectType_OBJECT_PROCEDURE || e.Object == pg.ObjectType_OBJECT_ROUTINE
+// IsOfIndexOrConstraint reports whether the object is an index or a constraint.
+func (e Effect) IsOfIndexOrConstraint() bool { return e.Object == Index || e.Object == Constraint }
+
+// ChangesFunction reports whether the effect concerns the definition or the privileges of a function or a procedure.
+func (e Effect) ChangesFunction() bool {
+	kinds := []pg.ObjectType{Function, pg.ObjectType_OBJECT_PROCEDURE, pg.ObjectType_OBJECT_ROUTINE}
+	return slices.Contains(kinds, e.Object) && !e.Is(Call)
 }
 
 // ChangesTableRules reports whether the effect concerns the policies, triggers or privileges of its table.
@@ -142,7 +146,7 @@ func (e Effect) TableKey() string {
 	return cmp.Or(e.Table.GetSchemaname(), e.Schema, "public") + "." + e.Table.GetRelname()
 }
 
-// NewTableKey is the TableKey of a renamed table or view.
+// NewTableKey is the TableKey that a table or view has after the effect.
 func (e Effect) NewTableKey() string {
-	return cmp.Or(e.NewSchema, e.Table.GetSchemaname(), "public") + "." + e.NewName
+	return cmp.Or(e.NewSchema, e.Table.GetSchemaname(), "public") + "." + cmp.Or(e.NewName, e.Table.GetRelname())
 }

@@ -3,7 +3,10 @@ package effects
 import (
 	"slices"
 
+	pg "github.com/pganalyze/pg_query_go/v6"
+
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
 // History is what a series of effects has done to one table, view or column.
@@ -11,6 +14,8 @@ type History struct {
 	OldName   string // before the effects; empty if they have created the object
 	Name      string // after them, or at its drop. The names of tables are their keys
 	IsDropped bool
+
+	IsRequired, HasDefault bool // of a column, as far as the effects show it
 
 	Effects []Effect // in their order. Those of a table include neither its rows nor its columns
 	Columns Tracker
@@ -44,9 +49,21 @@ func (t *Tracker) apply(e Effect, name, newName string) {
 
 	h := t.FindOrAdd(name)
 	h.Effects = append(h.Effects, e)
-	h.IsDropped = e.Is(Drop)
-	if e.Is(Rename) {
+	switch e.Action {
+	case Create:
+		h.IsRequired = sqltree.IsNotNullColumn(e.Node.GetColumnDef())
+		h.HasDefault = sqltree.HasAutomaticValue(e.Node.GetColumnDef())
+	case Drop:
+		h.IsDropped = true
+	case Rename:
 		h.Name = newName
+	case SetNotNull, DropNotNull:
+		h.IsRequired = e.Is(SetNotNull)
+	case SetDefault, DropDefault:
+		if !e.IsOptional { // DROP IDENTITY IF EXISTS leaves an ordinary default
+			h.HasDefault = e.Is(SetDefault)
+			h.IsRequired = h.IsRequired || e.Command.GetSubtype() == pg.AlterTableType_AT_DropIdentity // it was NOT NULL
+		}
 	}
 }
 
