@@ -17,7 +17,7 @@ func (i inquiry) addRecentMigration(found evidence) evidence {
 	found.weight = max(found.weight, fitsError)
 	found.text = answer.JoinTexts(" ", found.text, suspect.Describe())
 	found.contrast = nil
-	if found.hasMissingObject && suspect.Object.SetsSearchPath {
+	if found.hasMissingObject && suspect.SetsSearchPath() {
 		found.fix = answer.PlainText("If the error comes from that function, write the schema before each name in it.")
 	}
 

@@ -13,7 +13,8 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres/errorcause"
-	"github.com/dbbot/dbbot/ops/review/changed"
+	"github.com/dbbot/dbbot/ops/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/sql/effects"
 	"github.com/dbbot/dbbot/ops/tablerows"
 )
 
@@ -82,7 +83,7 @@ const maxAgeOfSuspect = 24 * time.Hour
 type SuspectedMigration struct {
 	Name    string
 	EndedAt time.Time
-	Object  changed.Object
+	effect  effects.Effect
 }
 
 // FindSuspectedMigration returns the newest migration of the last day that has changed what an error names.
@@ -90,8 +91,8 @@ type SuspectedMigration struct {
 func (s SchemaHistory) FindSuspectedMigration(
 	pasted errorcause.Error, hasMissingObject bool,
 ) (_ SuspectedMigration, isFound bool) {
-	isSuspect := func(o changed.Object) bool {
-		return isNamedInError(o, pasted.Names) || (hasMissingObject && o.SetsSearchPath)
+	isSuspect := func(e effects.Effect) bool {
+		return isNamedInError(e, pasted.Names) || (hasMissingObject && setsSearchPath(e))
 	}
 
 	applied := migrate.Names(s.migrations.Status.Applied)
@@ -100,55 +101,74 @@ func (s SchemaHistory) FindSuspectedMigration(
 		if !isRecent || file.isDown || file.File == nil || !slices.Contains(applied, file.Name) {
 			continue
 		}
-		if object, isFound := ops.Find(changed.ListObjects(file.File.Parse()), isSuspect); isFound {
-			return SuspectedMigration{Name: file.Name, EndedAt: file.EndedAt, Object: object}, true
+		if e, isFound := ops.Find(effects.NewReader(nil).ReadFile("", file.File.Parse()), isSuspect); isFound {
+			return SuspectedMigration{Name: file.Name, EndedAt: file.EndedAt, effect: e}, true
 		}
 	}
 	return SuspectedMigration{}, false
 }
 
+// SetsSearchPath reports whether the object is a function that may now miss objects that exist.
+func (s SuspectedMigration) SetsSearchPath() bool { return setsSearchPath(s.effect) }
+
+func setsSearchPath(e effects.Effect) bool {
+	return schema.SetsSearchPath(e.Node.GetCreateFunctionStmt().GetOptions()) ||
+		schema.SetsSearchPath(e.Node.GetAlterFunctionStmt().GetActions())
+}
+
+// nameConstraint returns the name of an index or a constraint, also if PostgreSQL chooses that of a constraint.
+func nameConstraint(e effects.Effect) string {
+	if c := e.Node.GetConstraint(); c != nil {
+		return schema.ConstraintName(e.TableKey(), c)
+	}
+	return e.Name
+}
+
 // isNamedInError compares the most specific name of an error, so that another column of the same table does not count.
-func isNamedInError(o changed.Object, names map[string]string) bool {
+func isNamedInError(e effects.Effect, names map[string]string) bool {
 	isSame := func(key, name string) bool {
 		named := strings.ReplaceAll(names[key], `"`, "")
 		return name != "" && strings.EqualFold(named[strings.LastIndexByte(named, '.')+1:], name)
 	}
-	isOwnTable := isSame("table", o.Table) || isSame("model", o.Table)
+	isOwnTable := isSame("table", e.Table.GetRelname()) || isSame("model", e.Table.GetRelname())
 	mayBeOwnTable := isOwnTable || names["table"]+names["model"] == ""
 	isAboutWholeTable := names["column"]+names["columns"]+names["constraint"] == ""
 
-	switch o.Kind {
-	case changed.Function:
-		return isSame("function", o.Name) || isSame("object", o.Name)
-	case changed.Constraint:
+	switch {
+	case e.WritesRows(), e.IsInline:
+		return false
+	case e.ChangesFunction():
+		return isSame("function", e.Name) || isSame("object", e.Name)
+	case e.IsOfIndexOrConstraint():
 		isOfModel := isOwnTable && names["constraint"] == "" && names["columns"] != "" // as Prisma reports a key
-		return isSame("constraint", o.Name) || isSame("object", o.Name) || isOfModel
-	case changed.Column:
-		return isSame("column", o.Name) && mayBeOwnTable
-	case changed.TableRules:
+		return isSame("constraint", nameConstraint(e)) || isSame("object", nameConstraint(e)) || isOfModel
+	case e.Object == effects.Column:
+		return isSame("column", e.Name) && mayBeOwnTable
+	case e.ChangesTableRules(), e.IsOfRelation() && e.Is(effects.Create):
 		return isOwnTable && isAboutWholeTable
 	default:
-		return isOwnTable && (isAboutWholeTable || !o.IsCreated)
+		return isOwnTable && e.IsOfRelation() && e.Is(effects.Drop, effects.Rename)
 	}
 }
 
 // Describe returns a sentence with the migration, the object and the time.
 func (s SuspectedMigration) Describe() answer.Text {
-	o := s.Object
+	e := s.effect
+	table := e.Table.GetRelname()
 	var what answer.Text
 	switch {
-	case o.SetsSearchPath:
-		what = answer.Textf("the function %v, with its own search path", answer.LiteralName(o.Name))
-	case o.Kind == changed.Function:
-		what = answer.Textf("the function %v", answer.LiteralName(o.Name))
-	case o.Kind == changed.TableRules:
-		what = answer.Textf("the policies, triggers or privileges of %v", answer.LiteralName(o.Table))
-	case o.Kind == changed.Column:
-		what = answer.Textf("the column %v", answer.LiteralName(o.Table+"."+o.Name))
-	case o.Kind == changed.Constraint && o.Name != "":
-		what = answer.Textf("the constraint or index %v", answer.LiteralName(o.Name))
+	case setsSearchPath(e):
+		what = answer.Textf("the function %v, with its own search path", answer.LiteralName(e.Name))
+	case e.ChangesFunction():
+		what = answer.Textf("the function %v", answer.LiteralName(e.Name))
+	case e.ChangesTableRules():
+		what = answer.Textf("the policies, triggers or privileges of %v", answer.LiteralName(table))
+	case e.Object == effects.Column:
+		what = answer.Textf("the column %v", answer.LiteralName(table+"."+e.Name))
+	case e.IsOfIndexOrConstraint() && nameConstraint(e) != "":
+		what = answer.Textf("the constraint or index %v", answer.LiteralName(nameConstraint(e)))
 	default:
-		what = answer.Textf("the table %v", answer.LiteralName(o.Table))
+		what = answer.Textf("the table %v", answer.LiteralName(table))
 	}
 	return answer.Textf("Migration %v ran %v, and changed %v.",
 		answer.LiteralName(s.Name), answer.MomentSpan(s.EndedAt), what)

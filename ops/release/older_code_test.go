@@ -88,7 +88,7 @@ var changesByEffect = map[string][]string{
 		"ALTER TABLE carts ALTER state SET DEFAULT 'open';" + dropDefault,
 		"ALTER TABLE carts ALTER state DROP IDENTITY IF EXISTS",
 	},
-	"may use open_carts": {
+	"may use the view open_carts": {
 		narrowView + "DROP VIEW open_carts",
 		"CREATE OR REPLACE VIEW open_carts AS SELECT id, code FROM carts; DROP VIEW open_carts",
 	},

@@ -62,20 +62,14 @@ func Judge(earlier []migrate.Migration, steps []Step, record Record) Compatibili
 
 // judgeText reads only the SQL. It takes a new tracker.
 func judgeText(tracker *tracker, steps []Step) (c Compatibility) {
-	var applied []breaking.AppliedFile
 	for _, step := range steps {
-		if step.File == nil {
+		if step.File == nil || !tracker.trackStep(step) {
 			c.UnreadFiles = append(c.UnreadFiles, step.Name)
-			continue
 		}
-		applied = append(applied, breaking.AppliedFile{Name: step.Name, SQL: step.File.SQL})
-		tracker.trackStep(step)
 	}
+	c.UnreadFiles = slices.Compact(c.UnreadFiles)
 
-	changes, unread := breaking.FindChanges(applied)
-	c.UnreadFiles = append(c.UnreadFiles, unread...)
-
-	changes = slices.DeleteFunc(changes, tracker.isRepaired)
+	changes := slices.DeleteFunc(tracker.names.CollectChanges(), tracker.isRepaired)
 	c.Breaks = slices.Concat(ops.Map(changes, newBreak), tracker.listBreaks())
 	return c
 }

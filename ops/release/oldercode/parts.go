@@ -7,10 +7,10 @@ import (
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 
-	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/review/lint/breaking"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
-	"github.com/dbbot/dbbot/ops/sql/script"
+	"github.com/dbbot/dbbot/ops/sql/effects"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
@@ -101,57 +101,27 @@ func newConstraintPart(table string, c *pg.Constraint) part {
 	return p
 }
 
-// listElementRules returns the constraints in the definition of a column, or the constraint that the element is.
-func listElementRules(table string, element *pg.Node) (rules []part) {
-	if c := element.GetConstraint(); c != nil {
-		return []part{newConstraintPart(table, c)}
+// newRule returns the index or the constraint that an effect defines. After a rename, older definitions of the new name
+// no longer count.
+func newRule(e effects.Effect) (_ part, isDefined bool) {
+	switch {
+	case e.Is(effects.Create) && e.Object == effects.Index:
+		return newIndexPart(e.Node.GetIndexStmt()), true
+	case e.Is(effects.Create) && e.Object == effects.Constraint:
+		return newConstraintPart(e.TableKey(), e.Node.GetConstraint()), true
 	}
-
-	kinds := []pg.ConstrType{
-		pg.ConstrType_CONSTR_UNIQUE, pg.ConstrType_CONSTR_PRIMARY,
-		pg.ConstrType_CONSTR_FOREIGN, pg.ConstrType_CONSTR_CHECK,
-	}
-	column := element.GetColumnDef()
-	for _, node := range column.GetConstraints() {
-		if c := node.GetConstraint(); slices.Contains(kinds, c.GetContype()) {
-			rules = append(rules, newConstraintPart(table, sqltree.AsTableConstraint(c, column.GetColname())))
-		}
-	}
-	return rules
+	return part{relation: e.TableKey(), name: e.NewName}, e.Is(effects.Rename)
 }
 
-// listCreatedRules returns the indexes and constraints that a statement defines.
-func listCreatedRules(node *pg.Node) (rules []part) {
-	if index := node.GetIndexStmt(); index != nil {
-		return []part{newIndexPart(index)}
-	}
-	if rename := node.GetRenameStmt(); rename.GetRelation() != nil { // older definitions of this name no longer count
-		return []part{{relation: formatKey(rename.GetRelation()), name: rename.GetNewname()}}
-	}
-
-	for _, element := range node.GetCreateStmt().GetTableElts() {
-		rules = append(rules, listElementRules(formatKey(node.GetCreateStmt().GetRelation()), element)...)
-	}
-	for _, command := range sqltree.AlterCommands(node) {
-		table := formatKey(node.GetAlterTableStmt().GetRelation())
-		rules = append(rules, listElementRules(table, command.GetDef())...)
-	}
-	return rules
-}
-
-func listStatements(file *migrate.File) (nodes []*pg.Node) {
-	for _, statement := range script.ParseCommittedAtEnd(file.SQL).Statements {
-		for _, executed := range statement.ExecutedStatements() {
-			nodes = append(nodes, executed.Node)
-		}
-	}
-	return nodes
+func listEffects(file *migrate.File) []effects.Effect {
+	found, _ := breaking.AppliedFile{SQL: file.SQL}.ReadEffects()
+	return found
 }
 
 // earlierFiles tells what existed before the steps. It parses only the files that have a wanted name, each once.
 type earlierFiles struct {
 	migrations []migrate.Migration
-	rules      map[*migrate.File][]part
+	effects    map[*migrate.File][]effects.Effect
 }
 
 // listFilesWith returns the files whose text has one of the names, the newest first.
@@ -169,12 +139,12 @@ func (e earlierFiles) listFilesWith(names ...string) (files []*migrate.File) {
 func (e earlierFiles) findRule(wanted part) part {
 	_, table := schema.SplitKey(wanted.relation)
 	for _, file := range e.listFilesWith(wanted.name, table) {
-		if _, isParsed := e.rules[file]; !isParsed {
-			e.rules[file] = slices.Concat(ops.Map(listStatements(file), listCreatedRules)...)
+		if _, isParsed := e.effects[file]; !isParsed {
+			e.effects[file] = listEffects(file)
 		}
 
-		for _, rule := range slices.Backward(e.rules[file]) {
-			if wanted.hasSameName(rule) {
+		for _, effect := range slices.Backward(e.effects[file]) {
+			if rule, isDefined := newRule(effect); isDefined && wanted.hasSameName(rule) {
 				return rule
 			}
 		}

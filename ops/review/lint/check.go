@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/ops/review/lint/breaking"
 	"github.com/dbbot/dbbot/ops/review/lint/locking"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/sql/effects"
 	"github.com/dbbot/dbbot/ops/sql/script"
 )
 
@@ -166,7 +167,10 @@ func (j judgedStatement) checkStatement(index int, statement script.Statement) (
 		if judged.wasTried() && !judged.wasCompared() { // the rehearsal has stopped, and predictions about later statements need this one
 			judged.recordCatalogueChanges()
 		}
-		judged.changes.TrackStatement(index, executed.Node)
+		for _, e := range effects.OfTree(executed.Node) {
+			e.Statement = index
+			judged.changes.Track(e)
+		}
 		judged.trackTransaction()
 		judged.recordRowChanges()
 		j.schema.Apply(executed, len(j.plan.statements))

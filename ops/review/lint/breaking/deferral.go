@@ -10,8 +10,8 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/models"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/sql/effects"
 	"github.com/dbbot/dbbot/ops/sql/script"
-	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
 // Need says why new code may fail until a file has run. The zero value means that the file can run after the release.
@@ -49,13 +49,17 @@ func ListNeeds(facts schema.Facts, files []script.Script, used []models.Column) 
 }
 
 func findNeed(facts schema.Facts, file script.Script, used []models.Column) (need Need) {
-	if file.ParseError != "" || file.RefusalReason != "" || len(file.Statements) == 0 {
+	var found []effects.Effect
+	for _, s := range file.Statements {
+		found = append(found, effects.OfTree(s.Node)...)
+	}
+	if file.ParseError != "" || file.RefusalReason != "" || len(found) == 0 {
 		return Need{Kind: NeedsOtherChange}
 	}
 
-	drops := collectDrops(facts, file)
-	for _, s := range file.Statements {
-		need = cmp.Or(need, drops.checkStatement(s.Node))
+	drops := collectDrops(facts, found)
+	for _, e := range found {
+		need = cmp.Or(need, drops.checkEffect(e))
 	}
 	return cmp.Or(need, drops.checkModels(used))
 }
@@ -67,20 +71,14 @@ type fileDrops struct {
 	columns map[string][]string
 }
 
-func collectDrops(facts schema.Facts, file script.Script) fileDrops {
+func collectDrops(facts schema.Facts, found []effects.Effect) fileDrops {
 	drops := fileDrops{facts: facts, tables: map[string]bool{}, columns: map[string][]string{}}
-	for _, s := range file.Statements {
-		if drop := s.Node.GetDropStmt(); drop.GetRemoveType() == pg.ObjectType_OBJECT_TABLE {
-			for _, object := range drop.GetObjects() {
-				drops.tables[facts.KeyOfNode(object)] = true
-			}
-		}
-
-		for _, command := range sqltree.AlterCommands(s.Node) {
-			if command.GetSubtype() == pg.AlterTableType_AT_DropColumn {
-				table := facts.KeyOfRelation(s.Node.GetAlterTableStmt().GetRelation())
-				drops.columns[table] = append(drops.columns[table], command.GetName())
-			}
+	for _, e := range found {
+		switch table := facts.KeyOfRelation(e.Table); {
+		case e.Is(effects.Drop) && e.Object == effects.Table:
+			drops.tables[table] = true
+		case e.Is(effects.Drop) && e.Object == effects.Column:
+			drops.columns[table] = append(drops.columns[table], e.Name)
 		}
 	}
 	return drops
@@ -106,47 +104,42 @@ func (f fileDrops) checkModels(used []models.Column) Need {
 	return Need{}
 }
 
-func (f fileDrops) checkStatement(node *pg.Node) (need Need) {
-	switch n := node.GetNode().(type) {
-	case *pg.Node_TransactionStmt:
-	case *pg.Node_VariableSetStmt:
-		if n.VariableSetStmt.GetName() == "search_path" { // later names would mean other tables
-			need.Kind = NeedsOtherChange
-		}
-	case *pg.Node_RenameStmt:
-		need.Kind = NeedsNewName
-	case *pg.Node_DropStmt:
-		for _, object := range n.DropStmt.GetObjects() {
-			need = cmp.Or(need, f.checkDrop(n.DropStmt.GetRemoveType(), object))
-		}
-	case *pg.Node_AlterTableStmt:
-		table := f.facts.KeyOfRelation(n.AlterTableStmt.GetRelation())
-		for _, command := range n.AlterTableStmt.GetCmds() {
-			need = cmp.Or(need, f.checkAlterCommand(table, command.GetAlterTableCmd()))
-		}
+func (f fileDrops) checkEffect(e effects.Effect) Need {
+	table := f.facts.KeyOfRelation(e.Table)
+	setting := e.Node.GetVariableSetStmt()
+	switch {
+	case e.Node.GetTransactionStmt() != nil:
+	case setting != nil && setting.GetName() != "search_path": // with that one, later names would mean other tables
+	case e.Is(effects.Rename):
+		return Need{Kind: NeedsNewName}
+	case e.Command != nil && f.tables[table]: // Drizzle first turns its row security off
+	case e.Is(effects.Drop):
+		return f.checkDrop(table, e)
 	default:
-		need.Kind = NeedsOtherChange
+		return Need{Kind: NeedsOtherChange}
 	}
-	return need
+	return Need{}
 }
 
-func (f fileDrops) checkDrop(kind pg.ObjectType, object *pg.Node) Need {
-	switch kind {
-	case pg.ObjectType_OBJECT_TABLE:
-		return f.checkDroppedTable(f.facts.KeyOfNode(object))
-	case pg.ObjectType_OBJECT_INDEX:
-		key := f.facts.KeyOfNode(object)
-		table := f.facts.TableOfIndex(key)
-		_, name := schema.SplitKey(key)
-		if index, _ := f.facts.Tables[table].Index(name); index.Unique && !f.dropsAnyOf(table, index.Columns) {
-			return newRestrictionNeed(name)
-		}
-	case pg.ObjectType_OBJECT_TRIGGER, pg.ObjectType_OBJECT_POLICY, pg.ObjectType_OBJECT_RULE:
-		names := sqltree.NameParts(object)
-		last := len(names) - 1
-		if !f.tables[f.facts.KeyOfNameParts(names[:last])] {
-			return newRestrictionNeed(names[last])
-		}
+func (f fileDrops) checkDrop(table string, drop effects.Effect) Need {
+	isNeeded := false
+	switch drop.Object {
+	case effects.Table:
+		return f.checkDroppedTable(table)
+	case effects.Column:
+		return f.checkDroppedColumn(table, drop.Name)
+	case effects.Constraint:
+		constraint, _ := f.facts.Tables[table].Constraint(drop.Name)
+		isNeeded = !f.dropsAnyOf(table, constraint.Columns)
+	case effects.Index:
+		table = f.facts.TableOfIndex(f.facts.KeyOfNode(drop.Node))
+		index, _ := f.facts.Tables[table].Index(drop.Name)
+		isNeeded = index.Unique && !f.dropsAnyOf(table, index.Columns)
+	case effects.Trigger, effects.Policy, pg.ObjectType_OBJECT_RULE:
+		isNeeded = !f.tables[table]
+	}
+	if isNeeded {
+		return newRestrictionNeed(drop.Name)
 	}
 	return Need{}
 }
@@ -162,23 +155,6 @@ func (f fileDrops) checkDroppedTable(table string) Need {
 				return newRestrictionNeed(constraint.Name)
 			}
 		}
-	}
-	return Need{}
-}
-
-func (f fileDrops) checkAlterCommand(table string, command *pg.AlterTableCmd) Need {
-	switch {
-	case f.tables[table]: // Drizzle first turns its row security off
-		return Need{}
-	case command.GetSubtype() == pg.AlterTableType_AT_DropColumn:
-		return f.checkDroppedColumn(table, command.GetName())
-	case command.GetSubtype() != pg.AlterTableType_AT_DropConstraint:
-		return Need{Kind: NeedsOtherChange}
-	}
-
-	constraint, _ := f.facts.Tables[table].Constraint(command.GetName())
-	if !f.dropsAnyOf(table, constraint.Columns) {
-		return newRestrictionNeed(command.GetName())
 	}
 	return Need{}
 }
