@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"strconv"
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
@@ -38,7 +37,7 @@ const (
 )
 
 func openAzure(_ context.Context, storeURL *url.URL, variables ops.Variables) (backup.Store, error) {
-	base, err := parseCloudURL(storeURL, variables, "storage_account", "domain", "protocol", "cdn", "localemu")
+	base, err := parseCloudURL(storeURL, variables, "storage_account", "domain", "protocol")
 	if err != nil {
 		return nil, err
 	}
@@ -133,17 +132,14 @@ const azureCredentialVariables = "AZURE_STORAGE_KEY or AZURE_STORAGE_SAS_TOKEN"
 
 type azureAccount struct {
 	name, domain, protocol string
-	isCDN, isEmulator      bool
 }
 
 // readAzureAccount reads the account from the same variables as Azure's own tools.
 func readAzureAccount(variables ops.Variables, connectionString string) azureAccount {
 	a := azureAccount{
-		name:       variables.Get("AZURE_STORAGE_ACCOUNT"),
-		domain:     variables.Get("AZURE_STORAGE_DOMAIN"),
-		protocol:   variables.Get("AZURE_STORAGE_PROTOCOL"),
-		isCDN:      isTrue(variables.Get("AZURE_STORAGE_IS_CDN")),
-		isEmulator: isTrue(variables.Get("AZURE_STORAGE_IS_LOCAL_EMULATOR")),
+		name:     variables.Get("AZURE_STORAGE_ACCOUNT"),
+		domain:   variables.Get("AZURE_STORAGE_DOMAIN"),
+		protocol: variables.Get("AZURE_STORAGE_PROTOCOL"),
 	}
 	for part := range strings.SplitSeq(connectionString, ";") {
 		switch name, value, _ := strings.Cut(part, "="); name {
@@ -156,25 +152,10 @@ func readAzureAccount(variables ops.Variables, connectionString string) azureAcc
 	return a
 }
 
-func isTrue(text string) bool {
-	value, err := strconv.ParseBool(text)
-	return err == nil && value
-}
-
 func (a azureAccount) withOverrides(query url.Values) (azureAccount, error) {
 	a.name = cmp.Or(query.Get("storage_account"), a.name)
 	a.domain = cmp.Or(query.Get("domain"), a.domain)
 	a.protocol = cmp.Or(query.Get("protocol"), a.protocol)
-	for name, field := range map[string]*bool{"cdn": &a.isCDN, "localemu": &a.isEmulator} {
-		if !query.Has(name) {
-			continue
-		}
-		value, err := strconv.ParseBool(query.Get(name))
-		if err != nil {
-			return a, &ops.Error{Message: "?" + name + "= in the store's URL must be true or false.", Hint: "Correct or remove it."}
-		}
-		*field = value
-	}
 	if a.name == "" {
 		return a, &ops.Error{
 			Message: "The Azure storage account is missing.",
@@ -193,11 +174,9 @@ func (a azureAccount) withOverrides(query url.Values) (azureAccount, error) {
 // serviceURL returns the URL of the account. An emulator on this machine expects the account's name in the path.
 func (a azureAccount) serviceURL() *url.URL {
 	address := &url.URL{Scheme: cmp.Or(a.protocol, "https"), Host: cmp.Or(a.domain, "blob.core.windows.net")}
-	isLocal := a.isEmulator || strings.HasPrefix(address.Host, "127.0.0.1") || strings.HasPrefix(address.Host, "localhost")
-	switch {
-	case isLocal:
+	if strings.HasPrefix(address.Host, "127.0.0.1") || strings.HasPrefix(address.Host, "localhost") {
 		address.Path = "/" + a.name
-	case !a.isCDN:
+	} else {
 		address.Host = a.name + "." + address.Host
 	}
 	return address
@@ -208,7 +187,7 @@ func (a azureAccount) serviceURL() *url.URL {
 func newAzureContainerClient(
 	name string, query url.Values, variables ops.Variables,
 ) (client *container.Client, err error) {
-	connection := variables.Get("AZURE_STORAGE_CONNECTION_STRING", "AZURE_STORAGEBLOB_CONNECTIONSTRING")
+	connection := variables.Get("AZURE_STORAGE_CONNECTION_STRING")
 	configured := readAzureAccount(variables, connection)
 	account, err := configured.withOverrides(query)
 	if err != nil {
