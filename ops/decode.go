@@ -1,26 +1,13 @@
 package ops
 
 import (
-	"encoding/binary"
-	"strings"
-	"unicode/utf16"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
-// DecodeText decodes the content of a file with a byte-order mark or in UTF-16, as PowerShell and old editors on Windows
-// write it.
+// DecodeText decodes a file that begins with a byte-order mark, as PowerShell and editors on Windows write it. Any
+// other file keeps its bytes.
 func DecodeText(content []byte) string {
-	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
-		if len(content) < 2 {
-			break
-		}
-		if first := order.Uint16(content); first == 0xFEFF || first > 0 && first < 0x100 {
-			units := make([]uint16, len(content)/2)
-			for i := range units {
-				units[i] = order.Uint16(content[2*i:])
-			}
-			content = []byte(string(utf16.Decode(units)))
-			break
-		}
-	}
-	return strings.TrimPrefix(string(content), "\uFEFF")
+	decoded, _, _ := transform.Bytes(unicode.BOMOverride(transform.Nop), content) // neither decoder can fail
+	return string(decoded)
 }

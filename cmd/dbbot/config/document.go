@@ -41,6 +41,16 @@ func parseDocument(name string, source []byte, env Environment, cfg *Config, fau
 		fileName: name, env: env, faults: faults, lines: strings.Split(body, "\n"),
 		nodes: map[string]*yaml.Node{}, originalText: map[string]string{},
 	}
+	if i := slices.IndexFunc(d.lines, isWronglyEncoded); i >= 0 {
+		*faults = append(*faults, Fault{
+			File:    name,
+			Line:    i + 1,
+			Problem: "is not in UTF-8",
+			Fix:     "Save the file as UTF-8. In most editors, this is under Save As, Encoding.",
+		})
+		return d
+	}
+
 	body, d.references = extractReferences(body)
 	root, err := parseOneDocument([]byte(body))
 	if errors.Is(err, io.EOF) { // an empty file has no settings
@@ -178,8 +188,6 @@ func (d *document) decodeSection(path string, n *yaml.Node, target reflect.Value
 		inner := strings.TrimPrefix(path+"."+name, ".")
 		field, isKnown := fields[name]
 		switch {
-		case strings.Contains(name, invalidTextMark):
-			d.addEncodingFault(path, key.Line)
 		case d.nodes[inner] != nil:
 			d.addFault(inner, "is in this section twice", "Remove one of them.")
 		case isKnown:
@@ -252,11 +260,6 @@ func (d *document) addUnknownSetting(path, name string, known []string) {
 // replaceReferences replaces the references to variables in one value. A variable that is not set is a fault, except for the
 // secrets of applications.
 func (d *document) replaceReferences(path string, n *yaml.Node) {
-	if strings.Contains(n.Value, invalidTextMark) {
-		d.addEncodingFault(path, n.Line)
-		n.Value = ""
-		return
-	}
 	if !placeholderPattern.MatchString(n.Value) {
 		if unreplacedPattern.MatchString(n.Value) {
 			d.addFault(path, "looks like a variable, but dbbot cannot replace it",

@@ -65,7 +65,7 @@ func (e Environment) WithEnvFile(path string) (Environment, error) {
 	}, nil
 }
 
-// ReadTextFile reads the beginning of an application's file, in UTF-8 or UTF-16, with or without a byte-order mark.
+// ReadTextFile reads the beginning of an application's file, and decodes it.
 // A missing or unreadable file is empty.
 func ReadTextFile(path string, maxBytes int64) string {
 	content, _ := readFileUpTo(path, maxBytes)

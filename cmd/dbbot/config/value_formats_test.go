@@ -101,7 +101,6 @@ func TestConfigFileEncodingsAreAcceptedOrRefusedWithExplanation(t *testing.T) {
 	const body = "# Grüße 🐘\r\n" + "databases:\r\n  - name: orders\r\n    environment: production\r\n    url: ${DATABASE_URL}\r\n"
 	for name, content := range map[string][]byte{
 		"byte-order mark": []byte("\uFEFF" + body), "UTF-16": encodeUTF16(body, binary.LittleEndian, true), "UTF-16, big end first": encodeUTF16(body, binary.BigEndian, true),
-		"UTF-16 without its mark": encodeUTF16(body, binary.LittleEndian, false), "Latin-1 in a comment": []byte(strings.ReplaceAll(strings.ReplaceAll(body, "ü", "\xfc"), "ß", "\xdf")),
 		"a chat's dashes": []byte(strings.Replace(body, "- name", "– name", 1)), "a document's bullets": []byte(strings.Replace(body, "- name", "•\u00a0name", 1)),
 		"out of a chat": []byte("```yaml\n" + body + "```\n"),
 	} {
@@ -111,8 +110,8 @@ func TestConfigFileEncodingsAreAcceptedOrRefusedWithExplanation(t *testing.T) {
 		}
 	}
 	for name, tt := range map[string]struct{ text, field, wantText string }{
-		"Latin-1":        {"audit: {file: Pr\xfcfung}", "audit.file", "Save the file as UTF-8"},
-		"Latin-1 name":   {"groups: {pr\xfcfer: {users: [U0LEE]}}", "groups", "Latin-1 or Windows-1252"},
+		"Latin-1":        {"audit: {file: Pr\xfcfung}", "", "Save the file as UTF-8"},
+		"zero bytes":     {string(encodeUTF16("# a", binary.LittleEndian, false)), "", "is not in UTF-8"},
 		"tab":            {"slack:\n\tteam: T0DEMO", "", "indented with a tab"},
 		"not merged":     {"slack:\n<<<<<<< HEAD\n  team: T0DEMO\n=======\n  team: T0ELSE\n>>>>>>> other", "", "a conflict marker of git"},
 		"no space":       {"slack:\n  team:T0DEMO\n  channel: C0DBOPS", "", "no space after its colon"},

@@ -8,9 +8,6 @@ import (
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 )
 
-// invalidTextMark replaces bytes that are not UTF-8 while YAML is parsed. In a comment, they do no harm.
-const invalidTextMark = "\ue002"
-
 // foreignSpacePattern matches special spaces from web pages and chats at places where YAML needs ordinary ones: at the start
 // of a line and after punctuation.
 var foreignSpacePattern = lazyregexp.New(`(?m)(?:^|[:,-])[ \x{a0}\x{2007}\x{202f}]*[\x{a0}\x{2007}\x{202f}][ \x{a0}\x{2007}\x{202f}]*`)
@@ -23,11 +20,7 @@ var bulletPattern = lazyregexp.New(`(?m)^([ \x{a0}]*)[–—−‐•·]([ \t\x{
 
 // repairYAMLText corrects unambiguous mistakes in the text of a YAML file, which come from copying and saving.
 func repairYAMLText(content []byte) string {
-	text := ops.DecodeText(content)
-	if !utf8.ValidString(text) {
-		text = strings.ToValidUTF8(text, invalidTextMark)
-	}
-	text = codeFencePattern.ReplaceAllLiteralString(text, "")
+	text := codeFencePattern.ReplaceAllLiteralString(ops.DecodeText(content), "")
 	text = bulletPattern.ReplaceAllString(text, "$1-$2")
 	return foreignSpacePattern.ReplaceAllStringFunc(text, func(match string) string {
 		return strings.Map(func(r rune) rune {
@@ -39,13 +32,9 @@ func repairYAMLText(content []byte) string {
 	})
 }
 
-// addEncodingFault adds a fault for a character in an old encoding. dbbot cannot guess which character is meant.
-func (d *document) addEncodingFault(path string, line int) {
-	*d.faults = append(*d.faults, Fault{
-		File: d.fileName, Line: line, Field: path,
-		Problem: "contains a character in an older encoding such as Latin-1 or Windows-1252, not in UTF-8",
-		Fix:     "Save the file as UTF-8. In most editors, this is under Save As, Encoding.",
-	})
+// isWronglyEncoded reports whether a line is not UTF-8. In UTF-16 without a byte-order mark, it has zero bytes.
+func isWronglyEncoded(line string) bool {
+	return !utf8.ValidString(line) || strings.Contains(line, "\x00")
 }
 
 // commonMistakes are the usual reasons for a syntax error. The mistake may be some lines above the place where the parser gives up.

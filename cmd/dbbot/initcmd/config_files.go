@@ -42,7 +42,7 @@ func (s *setupRun) readConfig() (err error) {
 			s.pathInConfigFolder(config.DefaultFile)+" cannot be read: "+terminal.InnermostErrorMessage(err)+".",
 			"Run this as the user who owns the file.")
 	}
-	s.configText = string(content)
+	s.configText = ops.DecodeText(content)
 	if config.IsBlank(content) {
 		s.configText = "# The configuration of dbbot. " +
 			"`dbbot example` explains every setting, and `dbbot check` finds problems.\n" +
@@ -57,7 +57,7 @@ func (s *setupRun) readConfig() (err error) {
 // lookupSecret returns a variable from the folder of secrets, else from the environment.
 func (s *setupRun) lookupSecret(name string) (string, bool) {
 	if content, err := os.ReadFile(s.pathOfSecret(name)); err == nil {
-		return string(content), true
+		return ops.DecodeText(content), true
 	}
 	return s.lookupUnlessStored(name)
 }

@@ -191,7 +191,7 @@ func (s *setupRun) askForIdentity(recipients []string) {
 			return "That file cannot be read: " + terminal.InnermostErrorMessage(err) + ". Type its full path."
 		}
 
-		identity := ops.Secret(strings.TrimSpace(string(content)))
+		identity := ops.Secret(strings.TrimSpace(ops.DecodeText(content)))
 		if len(listMatchingKeys(identity, recipients)) == 0 {
 			return "That file has no private key for these backups. Name the file that age-keygen wrote."
 		}

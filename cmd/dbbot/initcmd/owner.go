@@ -21,7 +21,7 @@ func (s *setupRun) readStoredSecrets() map[string]string {
 	entries, _ := os.ReadDir(folder) // without the folder, there are none
 	for _, entry := range entries {
 		if content, err := os.ReadFile(filepath.Join(folder, entry.Name())); err == nil {
-			secrets[entry.Name()] = strings.TrimSpace(string(content))
+			secrets[entry.Name()] = strings.TrimSpace(ops.DecodeText(content))
 		}
 	}
 	return secrets

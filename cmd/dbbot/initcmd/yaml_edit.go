@@ -35,7 +35,7 @@ func newEditError(path string) error {
 
 // findPlace refuses anchors and aliases on the path, because an edit would change other settings too.
 func findPlace(text, path string) (yamlPlace, error) {
-	place := yamlPlace{text: appendSection(strings.TrimPrefix(text, "\uFEFF"), ""), missingSteps: strings.Split(path, ".")}
+	place := yamlPlace{text: appendSection(text, ""), missingSteps: strings.Split(path, ".")}
 	masked := referencePattern.ReplaceAllStringFunc(place.text, func(reference string) string { // its braces are no YAML
 		return strings.Repeat("x", utf8.RuneCountInString(reference))
 	})
