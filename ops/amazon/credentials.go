@@ -81,26 +81,7 @@ func (c *credentialProvider) findCredentials() (credentials.Value, error) {
 			SignerType: credentials.SignatureV4,
 		}, nil
 	}
-	profiles, err := readProfiles()
-	if err != nil {
-		return credentials.Value{}, &ops.Error{
-			Message: "dbbot cannot read the AWS profile files.",
-			Hint:    "Check AWS_CONFIG_FILE, AWS_SHARED_CREDENTIALS_FILE and ~/.aws.",
-			Cause:   err,
-		}
-	}
-
-	chosen := c.variables.Get("AWS_PROFILE", "AWS_DEFAULT_PROFILE")
-	name := cmp.Or(chosen, "default")
-	if chosen != "" || profiles[name] != nil {
-		if err := profiles.checkProfile(name, nil); err != nil {
-			return credentials.Value{}, err
-		}
-	}
-	if hasLogin(profiles[name]) || profiles[name]["role_arn"] != "" {
-		return profiles.fetchCredentials(name)
-	}
-	return fetchMachineCredentials()
+	return fetchProfileCredentials(c.variables.Get("AWS_PROFILE", "AWS_DEFAULT_PROFILE"))
 }
 
 // fetchMachineCredentials returns the credentials of the machine's or container's role, or anonymous credentials if there is
@@ -109,7 +90,8 @@ func fetchMachineCredentials() (credentials.Value, error) {
 	value, err := fetchWithLibrary()
 	switch {
 	case err != nil && findRoleVariable() != "":
-		return value, newContainerRoleError(err)
+		return value, newLoginError("The role that "+findRoleVariable()+" names cannot be used",
+			"Check the role, and if this container may assume it.", err)
 	case err != nil:
 		return credentials.Value{SignerType: credentials.SignatureAnonymous}, nil
 	}
@@ -176,11 +158,6 @@ func findFailedService(err error) (service string) {
 		}
 		service, err = call.Service(), call.Err
 	}
-}
-
-func newContainerRoleError(err error) error {
-	return newLoginError("The role that "+findRoleVariable()+" names cannot be used",
-		"Check the role, and if this container may assume it.", err)
 }
 
 // newLoginError returns an error with the reason of Amazon's service for roles, if there is one.
