@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/aws/aws-sdk-go-v2/config"
+	"github.com/aws/smithy-go"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/dbbot/dbbot/ops"
@@ -55,7 +56,9 @@ func fetchProfileCredentials(chosen string) (value credentials.Value, _ error) {
 	if err == nil {
 		return value, nil
 	}
-	if usesSSO && findFailedService(err) != "STS" {
+	_, isRefused := errors.AsType[smithy.APIError](err)
+	isRoleRefused := isRefused && findFailedService(err) == "STS"
+	if usesSSO && !isRoleRefused {
 		printable := ops.PrintableName(source.Profile)
 		return value, newLoginError("The SSO login of the AWS profile "+printable+" has expired or does not exist",
 			"Log in again: aws sso login --profile "+printable, err)
