@@ -20,14 +20,19 @@ require (
 	github.com/chromedp/chromedp v0.24.8 // tests: the workspace's page in a real browser
 	github.com/coder/websocket v1.8.16 // Socket Mode, both ends: our own loop and the local workspace
 	github.com/creack/pty v1.1.24 // tests: a real terminal for dbbot init
+	github.com/docker/go-units v0.5.0 // sizes in the configuration
+	github.com/dustin/go-humanize v1.0.1 // commas in large numbers
 	github.com/go-redis/redis_rate/v10 v10.0.1 // the rate limit that replicas share (GCRA in Redis)
 	github.com/golang-migrate/migrate/v4 v4.20.1 // migration files and their state table
 	github.com/google/uuid v1.6.0 // the ids of rows in the history table of Prisma
+	github.com/hbollon/go-edlib v1.8.0 // the distance between a typo and a known word
 	github.com/jackc/pgerrcode v0.0.0-20250907135507-afb5586c32a6 // the names of PostgreSQL's error codes
 	github.com/jackc/pgx/v5 v5.13.0 // PostgreSQL: pipelines, cancel requests, error fields
+	github.com/jellydator/ttlcache/v3 v3.4.1 // what one process remembers without Redis
 	github.com/klauspost/compress v1.21.0 // zstd in Go, to read backups
 	github.com/kyokomi/emoji/v2 v2.2.14 // the emoji behind the names that Slack sends
 	github.com/minio/minio-go/v7 v7.4.1 // backups in S3: the one client that never leaves an unfinished upload
+	github.com/mitchellh/go-wordwrap v1.0.1 // line breaks in a terminal
 	github.com/modelcontextprotocol/go-sdk v1.9.1 // coding agents: both generations of the Model Context Protocol, over both transports
 	github.com/pganalyze/pg_query_go/v6 v6.2.5 // PostgreSQL's own parser: migrations are split and judged by it
 	github.com/prometheus/client_golang v1.25.0 // /metrics
@@ -52,10 +57,7 @@ require (
 	pgregory.net/rapid v1.3.0 // tests: properties
 )
 
-require (
-	golang.org/x/text v0.45.0
-	gopkg.in/ini.v1 v1.68.0
-)
+require golang.org/x/text v0.45.0
 
 require (
 	cloud.google.com/go/compute/metadata v0.9.0 // indirect
@@ -73,7 +75,6 @@ require (
 	github.com/aws/aws-sdk-go-v2/service/ssooidc v1.46.2 // indirect
 	github.com/aws/aws-sdk-go-v2/service/sts v1.57.2 // indirect
 	github.com/beorn7/perks v1.0.1 // indirect
-	github.com/dustin/go-humanize v1.0.1 // indirect
 	github.com/go-json-experiment/json v0.0.0-20260213210345-44df1a37e875 // indirect
 	github.com/golang-jwt/jwt/v5 v5.4.0 // indirect
 	github.com/google/jsonschema-go v0.4.3 // indirect
@@ -106,5 +107,6 @@ require (
 	go.opentelemetry.io/otel/trace v1.46.0 // indirect
 	go.uber.org/atomic v1.12.0 // indirect
 	go.yaml.in/yaml/v3 v3.0.6 // indirect
+	gopkg.in/ini.v1 v1.68.0 // indirect
 	gopkg.in/tomb.v1 v1.0.0-20141024135613-dd632973f1e7 // indirect
 )

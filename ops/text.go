@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 	"time"
+	"unicode/utf8"
 )
 
 // Text is what a finding, an error or an answer says, in typed parts. Messages give SQL a button, and show a time in the
@@ -191,4 +192,13 @@ func (t *Text) UnmarshalJSON(data []byte) error {
 	err := json.Unmarshal(data, &words)
 	*t = Words(words)
 	return err
+}
+
+// Capitalize changes the first letter to upper case, except in names with an underscore like pg_stat_statements.
+func Capitalize(s string) string {
+	if word, _, _ := strings.Cut(s, " "); strings.Contains(word, "_") {
+		return s
+	}
+	_, first := utf8.DecodeRuneInString(s)
+	return strings.ToUpper(s[:first]) + s[first:]
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 	"unicode"
+
+	"github.com/dustin/go-humanize"
 )
 
 // Bytes is a size. It prints with PostgreSQL's units of 1024.
@@ -37,13 +39,7 @@ func FormatCount(n int, noun string) string {
 }
 
 // GroupThousands formats a number exactly: "2,401,220".
-func GroupThousands(n int64) string {
-	digits := fmt.Sprint(n)
-	for i := len(digits) - 3; i > 0; i -= 3 {
-		digits = digits[:i] + "," + digits[i:]
-	}
-	return digits
-}
+func GroupThousands(n int64) string { return humanize.Comma(n) }
 
 // Plural returns singular if n is 1, else plural: "is", "are".
 func Plural(n int, singular, plural string) string {

@@ -10,6 +10,8 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/mitchellh/go-wordwrap"
+
 	"github.com/dbbot/dbbot/bot/workspace/validator"
 )
 
@@ -85,14 +87,7 @@ func describeSurface(onlySurface Surface) string {
 
 // wrapWords joins words to lines of at most 110 characters.
 func wrapWords(words []string) string {
-	lines, last := []string{}, ""
-	for _, w := range words {
-		if len(last)+len(w) > 108 {
-			lines, last = append(lines, last), ""
-		}
-		last = strings.TrimPrefix(last+" "+w, " ")
-	}
-	return strings.Join(append(lines, last), "\n  ")
+	return strings.ReplaceAll(wordwrap.WrapString(strings.Join(words, " "), 108), "\n", "\n  ")
 }
 
 //go:embed coverage.yml

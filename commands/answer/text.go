@@ -139,14 +139,7 @@ func NonEmptyLines(sentences ...string) []Text {
 	return ops.Map(ops.Filter(sentences, func(sentence string) bool { return strings.TrimSpace(sentence) != "" }), PlainText)
 }
 
-// Capitalize changes the first letter to upper case, except in names with an underscore like pg_stat_statements.
-func Capitalize(s string) string {
-	if word, _, _ := strings.Cut(s, " "); strings.Contains(word, "_") {
-		return s
-	}
-	_, first := utf8.DecodeRuneInString(s)
-	return strings.ToUpper(s[:first]) + s[first:]
-}
+func Capitalize(s string) string { return ops.Capitalize(s) }
 
 // RecommendedStatement is a statement that an answer recommends. addStatementButtons adds a button for it, or the reason why
 // there is none.

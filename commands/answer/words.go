@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hbollon/go-edlib"
+
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 )
@@ -168,33 +170,12 @@ func countTypos(typed, name string) (typoCount int, isSimilar bool) {
 	if len(t) > 1 && strings.HasPrefix(string(n), string(t)) {
 		return 1, true
 	}
-	distance := EditDistance(t, n)
+	distance := EditDistance(string(t), string(n))
 	return distance, distance <= min((len(n)+3)/4, 3)
 }
 
-// EditDistance is the Damerau-Levenshtein distance: how many letters to insert, delete, replace or swap with a neighbour. This is
-// the restricted form, which edits no letter twice.
-func EditDistance(a, b []rune) int {
-	beforeLast, last, row := make([]int, len(b)+1), make([]int, len(b)+1), make([]int, len(b)+1)
-	for j := range last {
-		last[j] = j
-	}
-	for i := range a {
-		row[0] = i + 1
-		for j := range b {
-			changed := last[j]
-			if a[i] != b[j] {
-				changed++
-			}
-			row[j+1] = min(changed, last[j+1]+1, row[j]+1)
-			if i > 0 && j > 0 && a[i] == b[j-1] && a[i-1] == b[j] {
-				row[j+1] = min(row[j+1], beforeLast[j-1]+1)
-			}
-		}
-		beforeLast, last, row = last, row, beforeLast
-	}
-	return last[len(b)]
-}
+// EditDistance counts the letters to insert, delete, replace or swap with a neighbour.
+func EditDistance(a, b string) int { return edlib.OSADamerauLevenshteinDistance(a, b) }
 
 const DayDuration = 24 * time.Hour
 

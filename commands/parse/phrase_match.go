@@ -260,8 +260,8 @@ func (c CommandSet) nearestStem(typed, stem string) (nearest string) {
 			continue
 		}
 		knownStem := stemWord(known)
-		wordDistance := answer.EditDistance([]rune(typed), []rune(known))
-		distance := min(wordDistance, answer.EditDistance([]rune(stem), []rune(knownStem)))
+		wordDistance := answer.EditDistance(typed, known)
+		distance := min(wordDistance, answer.EditDistance(stem, knownStem))
 		if isUnfinished {
 			distance = 1
 		}
@@ -277,7 +277,7 @@ func (c CommandSet) nearestStem(typed, stem string) (nearest string) {
 // isLetterSwap reports whether two neighbouring letters of a short word are swapped, or one is doubled: "slwo", "lagg".
 func isLetterSwap(typed, known string) bool {
 	letters := func(s string) string { return string(slices.Compact(slices.Sorted(slices.Values([]rune(s))))) }
-	return letters(typed) == letters(known) && answer.EditDistance([]rune(typed), []rune(known)) == 1
+	return letters(typed) == letters(known) && answer.EditDistance(typed, known) == 1
 }
 
 const maxCorrectedWords = 40 // a longer line was pasted, and each of its words would be compared with all known words

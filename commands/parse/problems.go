@@ -101,6 +101,6 @@ func (c CommandSet) isWordOrTypo(text string, list []string) bool {
 		return false
 	}
 	return slices.ContainsFunc(list, func(known string) bool {
-		return len(known) >= minLetters && answer.EditDistance([]rune(text), []rune(known)) == 1
+		return len(known) >= minLetters && answer.EditDistance(text, known) == 1
 	})
 }

@@ -85,7 +85,7 @@ func (c *Coordinator) Close() error {
 // together.
 func (c *Coordinator) TryClaimKey(ctx context.Context, key string) (isFirstClaim bool) {
 	c.mu.Lock()
-	isFirst := c.local.tryClaimKey(key, time.Now())
+	isFirst := c.local.tryClaimKey(key)
 	c.mu.Unlock()
 	if !isFirst {
 		return false
@@ -123,7 +123,7 @@ func (c *Coordinator) StoreValue(ctx context.Context, token string, value []byte
 		return
 	}
 	c.mu.Lock()
-	c.local.storeValue(token, value, time.Now())
+	c.local.storeValue(token, value)
 	c.mu.Unlock()
 	c.callRedis(ctx, func(ctx context.Context) error {
 		return c.shared.storeValue(ctx, redisKey("kept", token), encryptValue(token, value))
@@ -144,7 +144,7 @@ func (c *Coordinator) LoadValue(ctx context.Context, token string) (value []byte
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.local.loadValue(token, time.Now())
+	return c.local.loadValue(token)
 }
 
 // redisKey returns the name of a key. It contains only a hash of the id, because everybody who may run MONITOR sees the names.

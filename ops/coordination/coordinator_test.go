@@ -182,36 +182,48 @@ func TestInvalidRedisURLErrorOmitsPassword(t *testing.T) {
 }
 
 func TestLocalCoordinatorStateEvictsEntriesBeyondItsLimits(t *testing.T) {
-	now := time.Now()
 	l := newLocalState()
 	for i := range maxLocalKeys + 100 {
-		l.tryClaimKey(fmt.Sprint("key", i), now)
-		l.takeCommandAllowance(fmt.Sprint("person", i), now)
+		l.tryClaimKey(fmt.Sprint("key", i))
+		l.takeCommandAllowance(fmt.Sprint("person", i), time.Now())
 	}
-	if len(l.deliveries.items) != maxLocalKeys || len(l.allowances.items) != maxLocalKeys {
-		t.Errorf("%d keys and %d people remembered, want %d",
-			len(l.deliveries.items), len(l.allowances.items), maxLocalKeys)
+	if l.deliveries.Len() != maxLocalKeys || l.allowances.Len() != maxLocalKeys {
+		t.Errorf("%d keys and %d people remembered, want %d", l.deliveries.Len(), l.allowances.Len(), maxLocalKeys)
 	}
+
+	const maxValues = maxLocalBytes / maxValueBytes
 	value := bytes.Repeat([]byte("x"), maxValueBytes)
-	for i := range 2 * maxLocalBytes / maxValueBytes {
-		l.storeValue(fmt.Sprint("token", i), value, now)
+	for i := range 2 * maxValues {
+		l.storeValue(fmt.Sprint("token", i), value)
 	}
-	if l.values.usedSize != maxLocalBytes || len(l.values.items) != maxLocalBytes/maxValueBytes ||
-		l.values.order.Len() != len(l.values.items) {
-		t.Errorf("stored %d bytes in %d values, want %d bytes", l.values.usedSize, len(l.values.items), maxLocalBytes)
-	}
-	if _, found := l.loadValue("token0", now); found {
+	if _, found := l.loadValue("token0"); found {
 		t.Error("the oldest value is found, want it evicted")
 	}
 	for range 3 {
-		l.storeValue("token0", value, now)
+		l.storeValue("token0", value)
 	}
-	if l.values.order.Len() != len(l.values.items) || l.values.usedSize != len(l.values.items)*maxValueBytes {
-		t.Errorf("%d bytes in %d values after overwriting, want each value counted once",
-			l.values.usedSize, len(l.values.items))
+	if l.values.Len() != maxValues {
+		t.Errorf("%d values are stored, want %d", l.values.Len(), maxValues)
 	}
-	l.storeValue("later", nil, now.Add(valueTTL))
-	if len(l.values.items) != 1 || l.values.usedSize != 0 {
-		t.Errorf("%d expired values are left, want 0", len(l.values.items)-1)
-	}
+}
+
+func TestLocalValuesAndKeysExpireAlsoIfTheyAreRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLocalState()
+		l.storeValue("token", nil)
+		time.Sleep(valueTTL - time.Second)
+		_, isFoundBefore := l.loadValue("token")
+		time.Sleep(2 * time.Second)
+		if _, isFoundAfter := l.loadValue("token"); !isFoundBefore || isFoundAfter {
+			t.Errorf("found before its end: %t, after it: %t, want only before", isFoundBefore, isFoundAfter)
+		}
+
+		l.tryClaimKey("key")
+		time.Sleep(deliveryTTL - time.Second)
+		isClaimedBefore := l.tryClaimKey("key")
+		time.Sleep(2 * time.Second)
+		if isClaimedAfter := l.tryClaimKey("key"); isClaimedBefore || !isClaimedAfter {
+			t.Errorf("claimed before its end: %t, after it: %t, want only after", isClaimedBefore, isClaimedAfter)
+		}
+	})
 }

@@ -6,6 +6,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/spf13/pflag"
+
+	"github.com/mitchellh/go-wordwrap"
 )
 
 // The width of a help text, and the maximum width of names in it. After a longer name, the explanation begins on a new line.
@@ -124,14 +126,6 @@ func wrapParagraphs(text string) string {
 
 // WrapText breaks a text into lines. All lines except the first begin with indent.
 func WrapText(text, indent string) string {
-	lines, maxLength := []string{""}, helpWidth-len(indent)
-	for _, word := range strings.Fields(text) {
-		last := &lines[len(lines)-1]
-		if *last != "" && utf8.RuneCountInString(*last+" "+word) > maxLength {
-			lines = append(lines, word)
-			continue
-		}
-		*last = strings.TrimPrefix(*last+" "+word, " ")
-	}
-	return strings.Join(lines, "\n"+indent)
+	wrapped := wordwrap.WrapString(strings.Join(strings.Fields(text), " "), uint(helpWidth-len(indent)))
+	return strings.ReplaceAll(wrapped, "\n", "\n"+indent)
 }

@@ -1,11 +1,12 @@
 package config
 
 import (
-	"math"
 	"reflect"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/docker/go-units"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
@@ -43,8 +44,8 @@ func valueFormatOf(path string, t reflect.Type) valueFormat {
 		}, "is not a single value", "Write one value after the colon."}
 	case kind == reflect.Int64 && isSizeSetting(path):
 		return valueFormat{func(text string, target reflect.Value) bool {
-			size, ok := parseByteSize(text)
-			return ok && setValue(target, size)
+			size, err := units.RAMInBytes(strings.TrimSpace(text)) // as in PostgreSQL, 1kB is 1024 bytes
+			return err == nil && size >= 0 && setValue(target, size)
 		}, "is not a size", "Write a number with its unit, such as 512MB or 10GB, or a number of bytes."}
 	case kind == reflect.Int, kind == reflect.Int64:
 		return valueFormat{func(text string, target reflect.Value) bool {
@@ -80,20 +81,6 @@ func setValue(target reflect.Value, value any) bool {
 
 var booleanWords = map[string]bool{
 	"true": true, "yes": true, "on": true, "y": true, "false": false, "no": false, "off": false, "n": false,
-}
-
-var byteSizePattern = lazyregexp.New(`^([0-9]+(?:\.[0-9]+)?)\s*([kKMGTP]?)i?[Bb]?$`)
-
-// parseByteSize parses a size as PostgreSQL does: 1kB is 1024 bytes.
-func parseByteSize(text string) (int64, bool) {
-	match := byteSizePattern.FindStringSubmatch(strings.TrimSpace(text))
-	if match == nil {
-		return 0, false
-	}
-	number, err := strconv.ParseFloat(match[1], 64)
-	power := strings.Index(" KMGTP", strings.ToUpper(match[2])) // 0 without a letter
-	size := number * math.Pow(1024, float64(power))
-	return int64(size), err == nil && size < math.MaxInt64
 }
 
 // slackIDPatterns find the id in a link or a mention, depending on the kind of id that a setting needs.

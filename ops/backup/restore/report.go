@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
@@ -47,11 +45,6 @@ type OrphanedRunOutcome struct {
 	RetainedName    string   // the former live database; empty if the restore made a new one
 	IncompleteCount int      // number of incomplete objects and tables
 	Repairs         []string // what CleanUpAndFindRestoreOutcome has repaired, one sentence each
-}
-
-func Capitalize(s string) string {
-	first, size := utf8.DecodeRuneInString(s)
-	return string(unicode.ToUpper(first)) + s[size:]
 }
 
 // MaxMessageLength limits a quoted message of a server or program, in characters.

@@ -32,7 +32,7 @@ func (s Summary) ListChanges(maxLines int) (lines []string) {
 	}
 
 	if len(others) > 0 {
-		lines = append(lines, capitalize(formatCounts(others)))
+		lines = append(lines, ops.Capitalize(formatCounts(others)))
 	}
 	return lines
 }
@@ -50,13 +50,13 @@ func (t tableChange) listPriority() int {
 func formatKind(changes []tableChange) string {
 	first := changes[0]
 	if len(changes) == 1 {
-		return capitalize(first.formatPhrase(func(w wording) string { return w.present }))
+		return ops.Capitalize(first.formatPhrase(func(w wording) string { return w.present }))
 	}
 
 	names := ops.Map(changes, func(c tableChange) string { return c.name })
 	names = ops.Filter(names, func(name string) bool { return name != "" })
 	listed := ops.JoinNames(names[:min(len(names), maxListedNames)], len(names))
-	return capitalize(strings.TrimSpace(wordings[first.action].present + " " + pluralOf(first.noun) + " " + listed))
+	return ops.Capitalize(strings.TrimSpace(wordings[first.action].present + " " + pluralOf(first.noun) + " " + listed))
 }
 
 // ListWrittenTables returns the tables in which statements insert, update or delete rows, except most new ones.

@@ -35,7 +35,7 @@ func (s Summary) formatTitle(verbOf func(wording) string) string {
 
 	if second, isFound := chooseSecondChange(worst, others); isFound {
 		if both := title + " and " + second.formatPhrase(verbOf); len([]rune(both)) <= maxPhraseRunes {
-			return capitalize(both) + formatOtherChanges(otherCount-1)
+			return ops.Capitalize(both) + formatOtherChanges(otherCount-1)
 		}
 	}
 
@@ -44,7 +44,7 @@ func (s Summary) formatTitle(verbOf func(wording) string) string {
 		title += " and " + strconv.Itoa(count) + " other " + ops.Plural(count, worst.noun, pluralOf(worst.noun))
 		otherCount -= count
 	}
-	return capitalize(title) + formatOtherChanges(otherCount)
+	return ops.Capitalize(title) + formatOtherChanges(otherCount)
 }
 
 // chooseSecondChange returns the only other change, or the worst one with a table if the title would lack a table.
@@ -152,5 +152,3 @@ func (t tableChange) formatPhrase(verbOf func(wording) string) string {
 func (c change) formatPhrase(verbOf func(wording) string) string {
 	return strings.TrimSpace(verbOf(wordings[c.action]) + " " + c.noun + " " + ops.PrintableName(c.name))
 }
-
-func capitalize(phrase string) string { return strings.ToUpper(phrase[:1]) + phrase[1:] }

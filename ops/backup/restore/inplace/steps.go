@@ -237,11 +237,11 @@ func (r *replacementRun) retryOrReportStep(ctx context.Context, s step, failure 
 	case s.isEssential():
 		return &ops.Error{
 			Message: "dbbot did not replace the live data, because of this difference. " +
-				restore.Capitalize(object.String()),
+				ops.Capitalize(object.String()),
 			Hint: "Nothing was changed. Correct the cause, and try again.", Cause: failure,
 		}
 	case s.entry.Kind == "EXTENSION": // whatever needs it fails too
-		r.report.Notes = append(r.report.Notes, restore.Capitalize(object.String()))
+		r.report.Notes = append(r.report.Notes, ops.Capitalize(object.String()))
 	default:
 		r.report.IncompleteObjects = append(r.report.IncompleteObjects, object)
 	}

@@ -94,7 +94,7 @@ func (r *restoreRun) moveOtherObjectsToNote() {
 	}
 
 	named := others[:min(len(others), maxNamedOtherObjects)]
-	sentences := ops.Map(named, func(o backup.IncompleteObject) string { return restore.Capitalize(o.String()) })
+	sentences := ops.Map(named, func(o backup.IncompleteObject) string { return ops.Capitalize(o.String()) })
 	if len(others) > len(named) {
 		sentences = append(sentences, fmt.Sprintf("There are %d such differences in all.", len(others)))
 	}

@@ -54,7 +54,7 @@ func (p *Plan) mergeSettings(scope access.SettingScope, saved, live []string) []
 			merged = append(merged, setting)
 		case merged[i] != setting:
 			merged[i] = setting
-			p.addLastingNote("%s gets the value of the backup again.", restore.Capitalize(scope.Describe(key)))
+			p.addLastingNote("%s gets the value of the backup again.", ops.Capitalize(scope.Describe(key)))
 		}
 	}
 	return merged

@@ -21,7 +21,7 @@ func checkMayReplace(r *restore.Report, b backup.Backup) error {
 	unprotected := ops.Filter(r.IncompleteObjects, func(o backup.IncompleteObject) bool { return o.ProtectsData })
 	if len(unprotected) > 0 {
 		list := ops.Map(restore.TruncateList(unprotected),
-			func(o backup.IncompleteObject) string { return restore.Capitalize(o.String()) })
+			func(o backup.IncompleteObject) string { return ops.Capitalize(o.String()) })
 		return &ops.Error{
 			Message: "The live database was not replaced, because objects that protect data would be missing. " +
 				strings.Join(list, " "),

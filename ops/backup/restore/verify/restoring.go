@@ -98,7 +98,7 @@ func restoreAndJudge(
 	if len(outcome.IncompleteTables) > 0 && slices.ContainsFunc(outcome.IncompleteObjects, isExtension) {
 		// Rows are missing because dbbot's role could not create an extension, which says nothing about the backup.
 		v.Method, v.NotRestoredReason = backup.VerifyByReading,
-			restore.Capitalize(outcome.IncompleteObjects[0].String())
+			ops.Capitalize(outcome.IncompleteObjects[0].String())
 		v.Notes = append(v.Notes,
 			"The backup was read completely, but not restored: "+outcome.IncompleteObjects[0].String())
 		v.Problems, err = ByReading(ctx, s, progress)
@@ -110,7 +110,7 @@ func restoreAndJudge(
 	v.Problems = append(append(v.Problems, outcome.IncompleteTables...), outcome.Differences...)
 	for _, object := range outcome.IncompleteObjects {
 		v.Notes = append(v.Notes,
-			"A restore has all rows, but some objects differ. "+restore.Capitalize(object.String()))
+			"A restore has all rows, but some objects differ. "+ops.Capitalize(object.String()))
 	}
 	v.Notes = append(v.Notes, outcome.Notes...)
 	if outcome.ExcludedRows != "" {
