@@ -173,7 +173,7 @@ func (c commandChecker) checkSlackLine(line string) error {
 	}
 
 	isMissing := func(word string) bool { return !slices.Contains(words, word) }
-	if bound.Call.IsGuessed || slices.ContainsFunc(strings.Fields(bound.Name()), isMissing) {
+	if bound.Call.IsGuessed || slices.ContainsFunc(strings.Fields(bound.Path), isMissing) {
 		return fmt.Errorf("dbbot only guesses that this means %s", command.FormatCall(bound.Call))
 	}
 	return nil

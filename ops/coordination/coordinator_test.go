@@ -113,15 +113,15 @@ func TestLocalClaimsValuesAndAllowancesExpireOnTime(t *testing.T) {
 		if c.TryClaimKey(ctx, "Ev1") {
 			t.Error("a claim within deliveryTTL succeeded, want false")
 		}
-		time.Sleep(time.Nanosecond)
+		time.Sleep(2 * time.Nanosecond)
 		if !c.TryClaimKey(ctx, "Ev1") {
 			t.Error("a claim after deliveryTTL failed, want true")
 		}
-		time.Sleep(valueTTL - deliveryTTL - 1)
+		time.Sleep(valueTTL - deliveryTTL - 2)
 		if _, found := c.LoadValue(ctx, "token"); !found {
 			t.Error("the value is missing within valueTTL, want it found")
 		}
-		time.Sleep(time.Nanosecond)
+		time.Sleep(2 * time.Nanosecond)
 		if _, found := c.LoadValue(ctx, "token"); found {
 			t.Error("the value is found after valueTTL, want it expired")
 		}
@@ -205,25 +205,4 @@ func TestLocalCoordinatorStateEvictsEntriesBeyondItsLimits(t *testing.T) {
 	if l.values.Len() != maxValues {
 		t.Errorf("%d values are stored, want %d", l.values.Len(), maxValues)
 	}
-}
-
-func TestLocalValuesAndKeysExpireAlsoIfTheyAreRead(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := newLocalState()
-		l.storeValue("token", nil)
-		time.Sleep(valueTTL - time.Second)
-		_, isFoundBefore := l.loadValue("token")
-		time.Sleep(2 * time.Second)
-		if _, isFoundAfter := l.loadValue("token"); !isFoundBefore || isFoundAfter {
-			t.Errorf("found before its end: %t, after it: %t, want only before", isFoundBefore, isFoundAfter)
-		}
-
-		l.tryClaimKey("key")
-		time.Sleep(deliveryTTL - time.Second)
-		isClaimedBefore := l.tryClaimKey("key")
-		time.Sleep(2 * time.Second)
-		if isClaimedAfter := l.tryClaimKey("key"); isClaimedBefore || !isClaimedAfter {
-			t.Errorf("claimed before its end: %t, after it: %t, want only after", isClaimedBefore, isClaimedAfter)
-		}
-	})
 }

@@ -97,8 +97,8 @@ func restoreAndJudge(
 	}
 	if len(outcome.IncompleteTables) > 0 && slices.ContainsFunc(outcome.IncompleteObjects, isExtension) {
 		// Rows are missing because dbbot's role could not create an extension, which says nothing about the backup.
-		v.Method, v.NotRestoredReason = backup.VerifyByReading,
-			ops.Capitalize(outcome.IncompleteObjects[0].String())
+		v.Method = backup.VerifyByReading
+		v.NotRestoredReason = ops.Capitalize(outcome.IncompleteObjects[0].String())
 		v.Notes = append(v.Notes,
 			"The backup was read completely, but not restored: "+outcome.IncompleteObjects[0].String())
 		v.Problems, err = ByReading(ctx, s, progress)
