@@ -3,6 +3,7 @@ package bot
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -44,6 +45,9 @@ type CardSupplement struct {
 	Section    answer.Section `json:"Line"`
 	CheckCount int            `json:"Looks"`      // how many of the planned checks have been made
 	Builds     *CardBuilds    `json:",omitempty"` // nil as long as the plan's warnings about builds are up to date
+
+	Undos    []answer.Text `json:",omitempty"` // who has undone migrations of the request
+	IsUndone bool          `json:",omitempty"` // all of them
 }
 
 // CardBuilds replaces the warnings about builds that the plan of a pending request has.
@@ -83,6 +87,8 @@ func (c CardSupplement) listBuildWarnings(r approval.Request) answer.BuildWarnin
 
 func (c CardSupplement) cardFacts(r approval.Request) (facts requests.CardFacts) {
 	facts.BuildWarnings = c.listBuildWarnings(r)
+	facts.Undos = c.Undos
+	facts.IsUndone = c.IsUndone
 	if c.Rehearsal != nil {
 		facts.Rehearsal = &c.Rehearsal.Section
 	}
@@ -90,6 +96,38 @@ func (c CardSupplement) cardFacts(r approval.Request) (facts requests.CardFacts)
 		facts.FollowUp = &c.Section
 	}
 	return facts
+}
+
+// updateUndoneCards lets the cards of migrations say who has undone them. The undo has run, so errors are only logged.
+func (b *Bot) updateUndoneCards(ctx context.Context, undo approval.Request, all []ops.UndoneFiles) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), inspectTimeout)
+	defer cancel()
+
+	for _, undone := range all {
+		if err := b.updateUndoneCard(ctx, undo, undone); err != nil && !errors.Is(err, approval.ErrNotFound) {
+			b.requestLogger(undo).Warn("could not update the card of an undone request", "error", errorForLog(err))
+		}
+	}
+}
+
+// updateUndoneCard reads the card again after each change, because a concurrent one wins silently.
+func (b *Bot) updateUndoneCard(ctx context.Context, undo approval.Request, undone ops.UndoneFiles) error {
+	const maxAttempts = 3
+	line := requests.DescribeUndoneFiles(undo, undone)
+	state, err := b.StateDB()
+	for attempt := 0; err == nil && attempt < maxAttempts; attempt++ {
+		card, findErr := state.FindCard(ctx, approval.RequestID(undone.Request))
+		supplement := ParseCardSupplement(card.Body)
+		isLine := func(other answer.Text) bool { return other.String() == line.String() }
+		if findErr != nil || slices.ContainsFunc(supplement.Undos, isLine) {
+			return findErr
+		}
+
+		supplement.Undos = append(supplement.Undos, line)
+		supplement.IsUndone = undone.IsComplete
+		err = state.SupplementCard(ctx, card, supplement.Encode())
+	}
+	return err
 }
 
 // cardButtons returns the buttons that fit the state of the request. dbbot checks the permissions of whoever presses one.

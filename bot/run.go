@@ -218,6 +218,7 @@ func (b *Bot) RunRequest(ctx context.Context, q approval.Request, progress func(
 		return call.Change.Run(ctx, q, q.Plan, progress) // for migrations: commands/migrations/run.go
 	})
 	b.endSeriesAtLimit(ctx, q.SeriesID(), err)
+	b.updateUndoneCards(ctx, q, view.Undone)
 	result := b.determineRunResult(ctx, q, view, err)
 	b.metrics.recordBackupEnd(q, result.State)
 	log.Info("run", "outcome", string(result.State), "took", time.Since(startedAt), "error", errorForLog(err))
@@ -257,12 +258,15 @@ func (b *Bot) InspectOrphanedRun(ctx context.Context, q approval.Request) job.Ru
 	unclear := job.RunResult{State: approval.Interrupted, Why: "It is not known whether this ran. Check the database."}
 
 	outcome, view, err := b.inspectUntilAnswered(ctx, q)
+	b.updateUndoneCards(ctx, q, view.Undone)
 	switch {
 	case err != nil:
 		unclear.Why = errorMessage(err) + " " + unclear.Why
 		return unclear
 	case outcome == command.ChangeDone:
 		return job.RunResult{State: approval.Succeeded, Outcome: EncodeOutcome(view)}
+	case outcome == command.ChangePartial:
+		return job.RunResult{State: approval.Failed, Why: "It was interrupted.", Outcome: EncodeOutcome(view)}
 	case outcome == command.ChangeNotDone:
 		const why = "It was interrupted before it changed anything."
 		return job.RunResult{State: approval.Failed, Why: why, Outcome: EncodeOutcome(view)}

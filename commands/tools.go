@@ -143,6 +143,7 @@ func newMigrationTools(s Services, t Tools) migrations.Tools {
 		Reader:          s.Querier,
 		Requests:        s.Requests,
 		Migrator:        s.Migrator,
+		Statements:      s.Statements,
 		Rehearsals:      s.Rehearsals,
 		Readings:        s.Readings,
 		RequiredBackups: s.RequiredBackups,

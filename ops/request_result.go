@@ -3,7 +3,7 @@ package ops
 // RequestResult is what the run of a request did, besides its state. Code decides from it, and people read the view of
 // the outcome. It is stored, so the zero value of a new field must be right for earlier requests.
 type RequestResult struct {
-	// FinishedSteps counts the steps of a migration's plan that have run. It is unknown after an interrupted run.
+	// FinishedSteps counts the steps of a migration's plan that have run. It is unknown if the outcome is.
 	FinishedSteps int `json:"finished_steps,omitempty"`
 	// IsRetried means that a scheduled backup has failed, and that another attempt follows.
 	IsRetried bool `json:"is_retried,omitempty"`
@@ -13,6 +13,14 @@ type RequestResult struct {
 	CanUndoMigration bool `json:"can_undo_migration,omitempty"`
 	// Rows is nil unless the request has changed rows, and has counted them.
 	Rows *RowBalance `json:"rows,omitempty"`
+}
+
+// UndoneFiles are migrations of one request that another request has undone.
+type UndoneFiles struct {
+	Request    int64
+	Names      []string
+	OnlyValues bool // they are still applied
+	IsComplete bool // the request has no other migration to undo
 }
 
 // RowBalance says by how many rows a request has made tables smaller.

@@ -21,6 +21,8 @@ type View struct {
 	ProblemTopics []ops.Topic `json:"-"`
 	// Result is, in the outcome of a run, what the request stores beside the view.
 	Result ops.RequestResult `json:"-"`
+	// Undone is, in the outcome of an undo, what the cards of earlier requests must say.
+	Undone []ops.UndoneFiles `json:"-"`
 
 	// Short is the answer that people see first, written by the command (short.go). The view itself then has the
 	// details, which the button Details shows and which scripts read. If Short is nil, people see the view itself.

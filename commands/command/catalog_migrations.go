@@ -83,6 +83,9 @@ var MigrateDeferInfo = declare(CommandInfo{
 var (
 	UndoneRequestArg = Arg{Name: "request", Kind: NamedArg, Hint: "undo the migrations of this request"}
 	UndoValuesArg    = Arg{Name: "set", Kind: NamedArg, Hint: "values of a dropped column for the newer rows"}
+
+	WithLaterArg  = Arg{Name: "with-later", Kind: FlagArg, Hint: "with request=: also undo the later migrations"}
+	OnlyValuesArg = Arg{Name: "only-values", Kind: FlagArg, Hint: "with request=: return values, and keep the history"}
 )
 
 var MigrateDownInfo = declare(CommandInfo{
@@ -96,6 +99,8 @@ var MigrateDownInfo = declare(CommandInfo{
 		RequiredDatabaseArg,
 		UndoneRequestArg,
 		UndoValuesArg,
+		WithLaterArg,
+		OnlyValuesArg,
 	},
 })
 
@@ -174,8 +179,11 @@ var MigrateUpInfo = declare(CommandInfo{
 	Aliases: []string{
 		"migrate deploy", "run migrations", "run pending migrations", "apply pending migrations", "apply migrations",
 	},
-	Args: []Arg{pendingCountArg, UpToVersionArg, RequiredDatabaseArg},
+	Args: []Arg{pendingCountArg, UpToVersionArg, RequiredDatabaseArg, NoUndoArg},
 })
+
+// NoUndoArg is for a migration whose Undo dbbot could not keep.
+var NoUndoArg = Arg{Name: "no-undo", Kind: FlagArg, Optional: true, Hint: "save no values, and offer no Undo"}
 
 var RestoreRowsInfo = declare(CommandInfo{
 	Path: "restore rows", Chapter: "Restoring", Risk: ops.RiskChange, Needs: NeedsBackupsOrProvider,

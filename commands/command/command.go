@@ -228,6 +228,7 @@ type ChangeOutcome string
 const (
 	ChangeDone    ChangeOutcome = "whole"
 	ChangeNotDone ChangeOutcome = "nothing"
+	ChangePartial ChangeOutcome = "partly"  // some steps are done, and the others have left nothing
 	ChangeUnclear ChangeOutcome = "unclear" // a person must check
 )
 

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/reverse"
 	"github.com/dbbot/dbbot/ops/review/lint"
 	"github.com/dbbot/dbbot/ops/review/lint/locking"
 	"github.com/dbbot/dbbot/ops/review/rehearse"
@@ -32,8 +31,6 @@ func (f FakeRehearser) NeedsBackup(context.Context, string, []lint.ParsedStep) (
 func (f FakeRehearser) RehearseOnRows(context.Context, string, migrate.Status, []lint.ParsedStep) rehearse.Trace {
 	return f.OnRows
 }
-
-func (f FakeRehearser) FindReverses(string, []lint.ParsedStep) reverse.Set { return reverse.Set{} }
 
 func (f FakeRehearser) FindAndDropOrphaned(context.Context, string) ([]rehearse.OrphanedDatabase, error) {
 	return f.Orphaned, f.OrphanedErr

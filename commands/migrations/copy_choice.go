@@ -66,18 +66,19 @@ func (b backupRequirement) lacksCopy() bool {
 	return b.localCopyErr != nil && plannedPointOf(b.restorePoint) == nil
 }
 
-// noCopyParagraph requires localCopyErr. An Undo does not replace the copy, because saving its values can fail.
+// noCopyParagraph requires localCopyErr. A promised Undo lasts a week, like a restore point, so it has no colour.
 func (m migrationPreview) noCopyParagraph() *answer.Section {
 	b := m.backup
 	severity := ops.Critical
 	consequence := "No copy is possible, so values that this changes or removes may be lost for good."
 	switch past := b.restorePoint.Past; {
+	case m.hasProvedReverse():
+		severity = ops.NoSeverity
+		consequence = "No backup is possible, so the old values are kept only for the week of the Undo."
 	case !b.lacksCopy():
 		severity = ops.Warning
 		consequence = "The only copy is a restore point at " + past.Service + ", which may last only " +
 			ops.Duration(past.LatestMoment.Sub(past.EarliestMoment)).String() + "."
-	case m.hasProvedReverse():
-		consequence = "No copy is possible besides the Undo. If that fails or expires, old values are lost for good."
 	}
 
 	reason := "No backup store is configured. " + ops.ErrorMessageWithHint(b.localCopyErr, "See dbbot's log.")

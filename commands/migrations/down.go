@@ -23,6 +23,15 @@ func parseDown(v command.Values) (wantedSteps, ops.Target, error) {
 	wanted.typedArgs = v.Args
 
 	request := v.Word(command.UndoneRequestArg.Name)
+	wanted.includesLater = v.Word(command.WithLaterArg.Name) != ""
+	wanted.keepsHistory = v.Word(command.OnlyValuesArg.Name) != ""
+	hasFlag := wanted.includesLater || wanted.keepsHistory
+	if err == nil && ((hasFlag && request == "") || (wanted.includesLater && wanted.keepsHistory)) {
+		err = &ops.Error{
+			Message: "Give either with-later or only-values, together with request=.",
+			Hint:    "/db undo 12 offers what is possible for request 12.",
+		}
+	}
 	if err != nil || request == "" {
 		return wanted, target, err
 	}
@@ -41,6 +50,9 @@ func parseDown(v command.Values) (wantedSteps, ops.Target, error) {
 }
 
 func planDownSteps(status migrate.Status, wanted wantedSteps) ([]migrate.Step, error) {
+	if wanted.includesLater {
+		return status.PlanUndoWithLater(int64(wanted.undoneRequest), wanted.undoneFrom)
+	}
 	if wanted.undoneRequest != 0 {
 		return status.PlanUndo(int64(wanted.undoneRequest), wanted.undoneFrom)
 	}

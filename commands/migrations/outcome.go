@@ -56,6 +56,9 @@ func shortOutcomeView(
 
 	short := answer.NewShort(ops.OK, title)
 	short.Lead = answer.Textf("%v is now at %v.", database, name(plan.To))
+	if plan.KeepsHistory {
+		short.Lead = answer.Textf("%v stays at %v.", database, name(plan.To))
+	}
 	if err != nil {
 		short = answer.NewShort(ops.Critical, title)
 		short.Lead = answer.Textf("%v is %v.", database, describeReachedVersion(plan, report, name))

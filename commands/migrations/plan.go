@@ -93,6 +93,9 @@ func (t Tools) previewAndRehearseMigration(
 ) (migrationPreview, error) {
 	session := t.Migrator.NewSession(wanted.target.Database)
 	defer session.Close()
+	if wanted.undoPlan == undoSkipped {
+		session = sessionWithoutReverses{session}
+	}
 
 	var a migrationPreview
 	var err error
@@ -191,7 +194,11 @@ func parseUp(v command.Values) (wantedSteps, ops.Target, error) {
 		return wantedSteps{}, ops.Target{},
 			&ops.Error{Message: "The number must be at least 1.", Hint: "Without a number, all pending migrations are applied."}
 	}
-	return parseMigrationCountOrVersion(v, "up", 0, "5")
+	wanted, target, err := parseMigrationCountOrVersion(v, "up", 0, "5")
+	if v.Word(command.NoUndoArg.Name) != "" {
+		wanted.undoPlan = undoSkipped
+	}
+	return wanted, target, err
 }
 
 // parseMigrationCountOrVersion reads either a number of migrations or a version. lastCommandWord is the command's last word, and version is an example for the

@@ -18,6 +18,11 @@ import (
 // moves the first part to its buttons.
 func (m migrationPreview) shortPlanView(r reader) *answer.View {
 	title, pastTitle := formatTitles(m.steps, m.Result)
+	if m.undo.keepsHistory {
+		names := formatNameRange(newStepScope(m.steps).DownMigrations)
+		title = "Return the values from before " + names
+		pastTitle = "Returned the values from before " + names
+	}
 	short := answer.NewShort(m.severity(), m.describeFailureRisk()+title)
 	short.Forecast = m.describeFailureRisk()
 	short.NotChecked = m.listMissingEvidence()
@@ -57,7 +62,7 @@ func (m migrationPreview) listCircumstances() (paragraphs []*answer.Section) {
 		answer.Paragraph(ops.Critical, answer.NonEmptyLines(m.suggestBaseline())...),
 		answer.Paragraph(ops.Warning, m.describeEarlierLosses()...),
 		answer.Paragraph(ops.Warning, describeCommitDoubts(m.Set.Commit)),
-		m.appliedCopiesSection(), m.repeatedFileSection(),
+		m.appliedCopiesSection(), m.repeatedFileSection(), m.laterReadersParagraph(),
 		m.changedFilesSection(), m.branchConflictSection(), m.unseenDeploymentSection(),
 		m.notTriedSection(), m.uncheckedValuesSection(ops.NoSeverity, m.listUnprovenRestrictions()),
 		answer.Paragraph(ops.NoSeverity, m.describeOpenQuestions()...),
@@ -127,7 +132,9 @@ func (m migrationPreview) describeEarlierLosses() (lines []answer.Text) {
 
 // describeUnusualSteps says what the SQL does not show: where the run begins, and what the files allow themselves.
 func (m migrationPreview) describeUnusualSteps() (lines []answer.Text) {
-	if m.steps[0].Step.Down {
+	if m.undo.keepsHistory {
+		lines = append(lines, answer.PlainText("The migration history stays as it is."))
+	} else if m.steps[0].Step.Down {
 		last := m.steps[len(m.steps)-1].Step
 		lines = append(lines, answer.Textf("This undoes %s, back to %v.", ops.FormatCount(len(m.steps), "migration"), versionSpan(m.Set, last.To)))
 	}

@@ -26,6 +26,7 @@ type wantedSteps struct {
 	revision  string // an unmerged branch, commit or pull request to read the files from; empty for the configured branch
 
 	requestedNames []string // the migrations of an existing request; nil for a new plan
+	undoPlan       string   // of that request, or undoSkipped
 
 	skipsRehearsal bool // the asker may not request this migration, so it is not rehearsed
 	isTrusted      bool // GitHub has confirmed that the revision comes from somebody who can push
@@ -38,6 +39,10 @@ type wantedSteps struct {
 	undoneFrom    string             // the version at which that request began
 	assignments   string             // see parseAssignments
 	typedArgs     ops.Args
+	includesLater bool // the migrations after that request are undone too
+	keepsHistory  bool // only the values of that request return
+
+	reverseRefusal string // why down files replace their stored reverses; usually empty
 }
 
 // stepChooser chooses the migrations of a command.
@@ -57,9 +62,13 @@ type MigrationPlan struct {
 	Steps         []plannedStep        `json:"steps"`
 	RestorePoint  *plannedRestorePoint `json:"point,omitempty"` // the provider creates it before the run; nil if none is required
 
+	Undo string `json:"undo,omitempty"` // undoPromised, undoSkipped or empty
+
 	// These are the reverse.Choices of the generated steps.
 	Values           map[string]string `json:"values,omitempty"`
 	AppliesDeletions bool              `json:"applies_deletions,omitempty"`
+
+	KeepsHistory bool `json:"keeps_history,omitempty"` // the steps return values, and their migrations stay applied
 }
 
 type plannedStep struct {
@@ -97,7 +106,8 @@ type migrationPreview struct {
 	otherDatabases []otherDatabase
 	appliedCopies  []migrate.AppliedCopy
 
-	forecastsUndo bool // the steps apply merged files
+	forecastsUndo bool   // the steps apply merged files
+	undoPlan      string // see MigrationPlan.Undo
 	undo          undoPreview
 }
 
@@ -140,7 +150,7 @@ func (m migrationPreview) severity() ops.Severity {
 	if m.backup.localCopyErr != nil {
 		worst = max(worst, m.noCopyParagraph().Severity)
 	}
-	if len(m.Status.BranchConflicts())+len(m.appliedCopies)+len(m.undone.list) > 0 {
+	if len(m.Status.BranchConflicts())+len(m.appliedCopies)+len(m.undone.list)+len(m.undo.laterReaders) > 0 {
 		worst = max(worst, ops.Warning)
 	}
 	if m.rollbackFirstSection() != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
@@ -80,6 +81,9 @@ func hasSameRestorePoint(a, b MigrationPlan) bool {
 func (m migrationChange) planAndRehearseMigration(ctx context.Context, wanted wantedSteps) (command.PlannedChange[MigrationPlan], error) {
 	chooseSteps := withNewestFiles(m.tools.withReadableSQL(m.risk, m.chooseSteps))
 	a, err := m.tools.previewAndRehearseMigration(ctx, wanted, m.risk, chooseSteps)
+	if wanted.reverseRefusal = a.explainRefusedReverse(); wanted.reverseRefusal != "" {
+		a, err = m.tools.previewAndRehearseMigration(ctx, wanted, m.risk, chooseSteps)
+	}
 	if err != nil {
 		return command.PlannedChange[MigrationPlan]{}, err
 	}
@@ -87,12 +91,17 @@ func (m migrationChange) planAndRehearseMigration(ctx context.Context, wanted wa
 	if err == nil {
 		err = harmstore.SaveReview(ctx, m.tools.TaskRecords, wanted.target.Database, a.Result)
 	}
+	if err == nil {
+		a.undoPlan, err = m.tools.promiseUndo(ctx, a, wanted)
+	}
 	if err != nil {
 		return command.PlannedChange[MigrationPlan]{}, err
 	}
 	view := a.planView()
 	view.Short = a.shortPlanView(reader{Asker: command.UnrestrictedAsker})
-	view.Scope = newStepScope(a.steps)
+	if !a.undo.keepsHistory {
+		view.Scope = newStepScope(a.steps)
+	}
 	view.Buttons = a.endLockHolderButtons(command.UnrestrictedAsker)
 	if commit := commitLink(a.Set.Commit); commit != nil {
 		view.Commit = commit[0]
@@ -124,8 +133,10 @@ func (m migrationPreview) buildPlan() MigrationPlan {
 		From: m.steps[0].Step.From, To: m.steps[len(m.steps)-1].Step.To,
 		Backup: m.backup.plannedBackup(), RestorePoint: plannedPointOf(m.backup.restorePoint),
 
+		Undo:             m.undoPlan,
 		Values:           m.undo.choices.Values,
 		AppliesDeletions: m.undo.choices.AppliesDeletions,
+		KeepsHistory:     m.undo.keepsHistory,
 	}
 	p.Steps = ops.Map(m.steps, func(s apply.PreparedStep) plannedStep {
 		file := s.Step.File()
@@ -156,6 +167,10 @@ func (m migrationChange) createRecoveryPointAndMigrate(
 	if err != nil {
 		return answer.View{}, err
 	}
+	recording, err := m.tools.beginUndoRecording(ctx, request, plan, steps)
+	if err != nil {
+		return answer.View{}, err
+	}
 	run := migrator.Run{
 		Database: plan.Alias,
 		Request:  request,
@@ -177,8 +192,7 @@ func (m migrationChange) createRecoveryPointAndMigrate(
 		return answer.View{}, err
 	}
 	m.tools.recordDataUndos(ctx, request, stored, steps)
-	recording := m.tools.beginUndoRecording(request, steps)
-	report, err := m.tools.Migrator.RunSteps(ctx, run)
+	report, err := m.tools.chooseRunner(plan).RunSteps(ctx, run)
 	hasFinishedNone := err != nil && len(report.FinishedSteps) == 0
 	changedNothing := hasFinishedNone && report.Failure != nil && report.Failure.NothingRemains
 	hasBegunNone := hasFinishedNone && report.Failure == nil
@@ -203,16 +217,22 @@ func (m migrationChange) createRecoveryPointAndMigrate(
 	AddWaits(&view, report)
 	AddServerWarnings(&view, report.Warnings)
 	AddDeadlocks(&view, report.Deadlocks)
-	if !plan.Steps[0].Down {
-		m.tools.offerUndo(ctx, &view, recording, report)
-	} else if err == nil {
-		m.tools.addUndoCheck(ctx, &view, request, stored, steps)
-	}
-	if err != nil {
-		view.AddSections(m.tools.migrationRepairSection(ctx, plan.Alias))
-	} else if !plan.Steps[0].Down {
-		m.tools.addWaitingReleases(ctx, &view, request.Target)
+	if plan.Steps[0].Down {
+		view.Short.AddParagraph(ops.NoSeverity, plan.describePartialRun(len(report.FinishedSteps)))
+		m.tools.noteUndoneFiles(ctx, &view, request, plan)
 	} else {
+		m.tools.offerUndo(ctx, &view, recording, report)
+		m.tools.offerRequestWithoutUndo(&view, recording, len(report.FinishedSteps), err)
+	}
+	switch {
+	case err != nil:
+		view.AddSections(m.tools.migrationRepairSection(ctx, plan.Alias))
+	case !plan.Steps[0].Down:
+		m.tools.addWaitingReleases(ctx, &view, request.Target)
+	case plan.KeepsHistory:
+		view.Title = "Values returned"
+	default:
+		m.tools.addUndoCheck(ctx, &view, request, stored, steps)
 		m.tools.addAdviceAfterUndo(&view, request.Target, files.Set, plan)
 	}
 
@@ -220,6 +240,13 @@ func (m migrationChange) createRecoveryPointAndMigrate(
 		return view, err
 	}
 	return recoveryPoint.addRecoverySection(view, plan.Alias), err
+}
+
+func (t Tools) chooseRunner(plan MigrationPlan) StepRunner {
+	if plan.KeepsHistory {
+		return t.Statements
+	}
+	return t.Migrator
 }
 
 // endAndInspectOrphanedRun finds out how much of an orphaned run was applied. Every finished step has left a row in the target database.
@@ -235,7 +262,7 @@ func (m migrationChange) endAndInspectOrphanedRun(
 		return command.ChangeUnclear, otherServerView("the migration"), nil
 	}
 
-	result, err := m.tools.Migrator.InspectOrphanedRun(ctx, plan.Alias, request, len(plan.Steps))
+	result, err := m.tools.chooseRunner(plan).InspectOrphanedRun(ctx, plan.Alias, request, len(plan.Steps))
 	if err != nil {
 		return command.ChangeUnclear, answer.View{}, err
 	}
@@ -249,13 +276,38 @@ func (m migrationChange) endAndInspectOrphanedRun(
 	if result.Outcome != apply.NoStepDone {
 		view = m.tools.AddOrphanedRecoveryPoint(ctx, request, plan.Alias, plan.recovery(), view)
 	}
+	if plan.Steps[0].Down {
+		m.tools.noteUndoneFiles(ctx, &view, request, plan)
+	}
 	switch result.Outcome {
 	case apply.AllStepsDone:
+		view = view.WithShortTitle(requests.PastPlanTitle(request))
 		m.tools.offerUndoOfOrphanedRun(ctx, &view, request, plan)
 		return command.ChangeDone, view, nil
+	case apply.SomeStepsDone:
+		view.Lead = plan.describePartialRun(len(result.FinishedSteps))
+		view = view.WithShortTitle("Failed: " + requests.PlanTitle(request))
+		m.tools.offerUndoOfOrphanedRun(ctx, &view, request, plan)
+		return command.ChangePartial, view, nil
 	case apply.NoStepDone:
 		return command.ChangeNotDone, view, nil
 	}
 	view.AddSections(m.tools.migrationRepairSection(ctx, plan.Alias))
 	return command.ChangeUnclear, view, nil
+}
+
+// describePartialRun names the files that have run, and the others. It is nil if all or none have.
+func (m MigrationPlan) describePartialRun(finishedCount int) answer.Text {
+	if finishedCount == 0 || finishedCount == len(m.Steps) {
+		return nil
+	}
+	format := "%d of %d files ran: %v. Not finished: %v."
+	if m.Steps[0].Down {
+		format = "dbbot has undone %d of %d files: %v. Not undone: %v."
+	}
+	const maxNames = 5
+	names := ops.Map(m.Steps, func(s plannedStep) string { return s.Name })
+	finished := answer.TruncatedLiteralNames(names[:finishedCount], maxNames)
+	others := answer.TruncatedLiteralNames(names[finishedCount:], maxNames)
+	return answer.Textf(format, finishedCount, len(names), finished, others)
 }

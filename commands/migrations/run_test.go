@@ -149,7 +149,12 @@ func TestOrphanedMigrationTakesOutcomeFromAppliedSteps(t *testing.T) {
 	}{
 		{apply.OrphanedRun{Outcome: apply.AllStepsDone}, false, command.ChangeDone, "Everything was applied."},
 		{apply.OrphanedRun{Outcome: apply.NoStepDone}, false, command.ChangeNotDone, "Nothing was applied."},
-		{apply.OrphanedRun{Outcome: apply.SomeStepsDone, FinishedSteps: []migrate.RecordedStep{{Name: "0004_note"}}}, false, command.ChangeUnclear, "Applied: 1 migration, up to 0004_note. The others left no changes."},
+		{
+			apply.OrphanedRun{Outcome: apply.SomeStepsDone, FinishedSteps: []migrate.RecordedStep{{Name: "0004_note"}}},
+			false,
+			command.ChangePartial,
+			"1 of 3 files ran: 0004_note. Not finished: 0005_index, 0006_forget.",
+		},
 		{apply.OrphanedRun{Outcome: apply.OutcomeUnclear, Interrupted: &apply.InterruptedStep{Name: "0005_index", AppliedStatements: 1, TotalStatements: 2}}, false, command.ChangeUnclear, "0005_index failed after 1 of its 2 statements"},
 		{apply.OrphanedRun{Outcome: apply.AllStepsDone}, true, command.ChangeUnclear, "The database is on another server now, or does not answer."},
 	}

@@ -16,7 +16,6 @@ import (
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/release"
-	"github.com/dbbot/dbbot/ops/reverse"
 	"github.com/dbbot/dbbot/ops/review/lint"
 	"github.com/dbbot/dbbot/ops/review/rehearse"
 	"github.com/dbbot/dbbot/ops/task"
@@ -29,6 +28,7 @@ type Tools struct {
 	Apps            []command.App
 	Reader          postgres.JSONQuerier
 	Migrator        Migrator
+	Statements      StepRunner // leaves the migration history as it is
 	Rehearsals      Rehearser
 	Readings        StatementReadings // nil without a state database
 	RequiredBackups backups.RequiredBackupTaker
@@ -51,16 +51,23 @@ type RecoveryPointReader interface {
 type Migrator interface {
 	release.StatementReader
 	TableWaiter
+	StepRunner
 	NewSession(database string) migrator.Session
 	// ReadHistory is for callers that read nothing else of the database.
 	ReadHistory(ctx context.Context, database string) (apply.Server, migrate.History, error)
-	// RunSteps refuses to run on another server than the approved one.
-	RunSteps(ctx context.Context, run migrator.Run) (apply.Report, error)
-	// InspectOrphanedRun ends what a dead process left running, and finds out how many of its steps ran.
-	InspectOrphanedRun(ctx context.Context, database string, r approval.Request, stepCount int) (apply.OrphanedRun, error)
 	// EditHistory calls edit while it holds the locks of the migration tools. It refuses another server than the approved one.
 	EditHistory(ctx context.Context, database string, r approval.Request, identity approval.DatabaseIdentity,
 		progress ops.Progress, edit func(context.Context, apply.HistoryWriter) error) error
+}
+
+// StepRunner runs the steps of approved plans.
+type StepRunner interface {
+	// RunSteps refuses to run on another server than the approved one.
+	RunSteps(ctx context.Context, run migrator.Run) (apply.Report, error)
+	// InspectOrphanedRun ends what a dead process left running, and finds out how many of its steps ran.
+	InspectOrphanedRun(
+		ctx context.Context, database string, r approval.Request, stepCount int,
+	) (apply.OrphanedRun, error)
 }
 
 // Rehearser runs migrations in a scratch database and reports the locks, errors and schema changes that it observed.
@@ -73,8 +80,6 @@ type Rehearser interface {
 	NeedsBackup(ctx context.Context, database string, steps []lint.ParsedStep) (bool, error)
 	// RehearseOnRows uses a copy of the rows. It returns when the rehearsal has ended, which can take minutes.
 	RehearseOnRows(ctx context.Context, database string, current migrate.Status, steps []lint.ParsedStep) rehearse.Trace
-	// FindReverses returns the reverses from the last rehearsal of these steps. The set is empty if there was none.
-	FindReverses(database string, steps []lint.ParsedStep) reverse.Set
 	// FindAndDropOrphaned finds scratch databases whose process has ended. It also drops those that no session uses.
 	FindAndDropOrphaned(ctx context.Context, database string) ([]rehearse.OrphanedDatabase, error)
 }

@@ -1,9 +1,11 @@
 package migrations
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
@@ -13,6 +15,8 @@ import (
 	"github.com/dbbot/dbbot/ops/review"
 	"github.com/dbbot/dbbot/ops/review/harm"
 	"github.com/dbbot/dbbot/ops/review/lint"
+	"github.com/dbbot/dbbot/ops/review/lint/locking"
+	"github.com/dbbot/dbbot/ops/review/lint/schema"
 )
 
 // This file has what the card of an undo says beyond the ordinary review.
@@ -21,6 +25,25 @@ func isGenerated(s apply.PreparedStep) bool { return s.Step.File().IsGenerated }
 
 func areAllGenerated(steps []apply.PreparedStep) bool {
 	return len(ops.Filter(steps, isGenerated)) == len(steps)
+}
+
+// describeChosenFiles says whether an undo runs dbbot's reverses or the team's down files, if there are down files.
+func (m migrationPreview) describeChosenFiles() string {
+	var line string
+	if m.undo.hasDownFiles {
+		line = "This runs dbbot's reverse instead of the down file."
+	}
+
+	var names []string
+	for _, s := range ops.Filter(m.steps, func(s apply.PreparedStep) bool { return s.Step.Down && !isGenerated(s) }) {
+		names = append(names, s.Step.Migration.Name)
+	}
+	if len(names) == 0 || m.undo.stored == nil {
+		return line
+	}
+	files := ops.Plural(len(names), "file", "files")
+	reason := cmp.Or(m.undo.reverseRefusal, "dbbot has no reverse of "+ops.Plural(len(names), "it.", "them."))
+	return answer.JoinNonEmpty(" ", line, "This runs the down "+files+" of "+answer.JoinFewNames(names)+".", reason)
 }
 
 // adaptReviewToUndo replaces the linter's losses in generated steps by the rows that were written since. What else
@@ -34,6 +57,11 @@ func (m *migrationPreview) adaptReviewToUndo() {
 	var findings []lint.Finding
 	for _, count := range m.undo.since.Destroyed {
 		findings = append(findings, m.buildLossFinding(count, first))
+	}
+	for step, s := range m.steps {
+		if isGenerated(s) {
+			findings = append(findings, m.timeLocksOfReverse(step)...)
+		}
 	}
 	for _, f := range m.Findings {
 		if file := m.steps[f.Step].Step.File(); file.IsGenerated {
@@ -62,10 +90,52 @@ func (m migrationPreview) isAboutSavedValues(f lint.Finding) bool {
 	if f.Statement < 0 || f.Statement >= len(statements) || f.PredictsRefusal() || f.Holder != nil {
 		return false
 	}
+	return m.returnsValues(f.Step, f.Statement)
+}
 
-	_, file, _ := m.undo.stored.find(m.steps[f.Step].Step.Migration.Name)
-	sql := strings.TrimSuffix(strings.TrimSpace(statements[f.Statement].Text), ";")
+func (m migrationPreview) returnsValues(step, statement int) bool {
+	_, file, _ := m.undo.stored.find(m.steps[step].Step.Migration.Name)
+	sql := strings.TrimSuffix(strings.TrimSpace(m.steps[step].Script.Statements[statement].Text), ";")
 	return !strings.Contains(file.Reverse.FormatSchemaSQL(), sql)
+}
+
+// returnRowTime is the rounded time in which one saved row returns to a small server.
+const returnRowTime = 10 * time.Microsecond
+
+// timeLocksOfReverse corrects the times of a generated step, because the linter does not know how many rows return. It
+// returns a warning if a table stays blocked for long.
+func (m migrationPreview) timeLocksOfReverse(step int) (warning []lint.Finding) {
+	_, file, _ := m.undo.stored.find(m.steps[step].Step.Migration.Name)
+	var untimedRows int64
+	for _, t := range file.Reverse.Tables {
+		untimedRows += t.Inserted + t.Deleted + t.Updated
+	}
+
+	var blocked lint.BlockedTime
+	for i, statement := range slices.Backward(m.steps[step].Script.Statements) {
+		work := &m.WorkByStep[step][i]
+		if !work.IsMeasured && (work.MayTakeLonger || work.Duration > 0) && m.returnsValues(step, i) {
+			work.Duration = time.Duration(untimedRows) * returnRowTime
+			work.MayTakeLonger = false
+			untimedRows = 0
+		}
+		if work.MayTakeLonger {
+			blocked.UntimedStatement = fmt.Sprintf("%s in line %d", statement.Tag, statement.Line)
+		}
+		blocked.InServer += work.Duration
+		blocked.IsEstimated = work.UntilCommit.IsEstimated
+		work.UntilCommit = blocked
+
+		lock, blocks := ops.Find(work.Locks, func(l locking.Lock) bool { return l.BlockedAccess() != "" && !l.New })
+		if blocks && blocked.InServer >= lint.MinWarningWait {
+			f := lint.Finding{Rule: lint.LockHeldRule, Level: lint.Warning, Step: step, Statement: i}
+			f.Table = lock.Relation
+			f.Message = fmt.Sprintf("%s stays blocked for %s, until the commit.",
+				schema.DisplayName(f.Table), formatApproximateDuration(blocked.InServer))
+			warning = []lint.Finding{f}
+		}
+	}
+	return warning
 }
 
 // buildLossFinding keeps the level that the linter gives the drop, and with it the policy's number of approvals.

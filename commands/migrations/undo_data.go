@@ -38,10 +38,10 @@ func (t Tools) recordDataUndos(
 // an INSERT, whose rows the live code may need.
 func (s storedReverses) changesOnlyRows(down apply.PreparedStep) bool {
 	_, file, isFound := s.find(down.Step.Migration.Name)
-	if !isFound || !down.Step.File().IsGenerated {
-		return false
-	}
+	return isFound && down.Step.File().IsGenerated && changesOnlyRows(file.Reverse)
+}
 
-	removesRows := slices.ContainsFunc(file.Reverse.Tables, func(t reverse.SavedTable) bool { return t.Inserted > 0 })
-	return len(file.Reverse.ChangedKeys) == 0 && !removesRows
+func changesOnlyRows(r *reverse.Reverse) bool {
+	removesRows := slices.ContainsFunc(r.Tables, func(t reverse.SavedTable) bool { return t.Inserted > 0 })
+	return len(r.ChangedKeys) == 0 && !removesRows
 }

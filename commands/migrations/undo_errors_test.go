@@ -1,6 +1,7 @@
 package migrations_test
 
 import (
+	"bytes"
 	"log/slog"
 	"os"
 	"strings"
@@ -9,11 +10,13 @@ import (
 
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/reverse"
-	"github.com/dbbot/dbbot/ops/review/lint"
+	"github.com/dbbot/dbbot/ops/review/rehearse"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/tasktest"
 )
@@ -34,18 +37,19 @@ func newUndoableRequest() approval.Request {
 	return approval.Request{ID: 7, Target: Orders, RequestedAt: time.Now()}
 }
 
-// reversingRehearser has a reverse for one file.
-type reversingRehearser struct{ FakeRehearser }
-
-func (reversingRehearser) FindReverses(string, []lint.ParsedStep) reverse.Set {
-	return reverse.Set{Reverses: []*reverse.Reverse{{}}}
+// newReversibleFixture has a pending file whose rehearsal proves a reverse.
+func newReversibleFixture(t *testing.T) (*MigrationFixture, *strings.Builder) {
+	t.Helper()
+	s, log := newLoggingFixture(t, map[string]string{"3_total.up.sql": "SELECT 1;", "4_note.up.sql": addNoteSQL})
+	s.Tools.Rehearsals = FakeRehearser{}
+	s.Trace = rehearse.Trace{Steps: make([]rehearse.Step, 1), Reverses: reverse.Set{Reverses: []*reverse.Reverse{{}}}}
+	return s, log
 }
 
 func TestResultThatRefersToLogHasItsCauseThere(t *testing.T) {
-	s, log := newLoggingFixture(t, map[string]string{"3_total.up.sql": "SELECT 1;", "4_note.up.sql": addNoteSQL})
-	s.Tools.Rehearsals = reversingRehearser{FakeRehearser{IsDisabled: true}}
+	s, log := newReversibleFixture(t)
 	s.Report = apply.Report{FinishedSteps: []apply.FinishedStep{{}}} // the fake migrator calls no recorder
-	plan := s.Plan(t, "migrate up orders").Plan
+	plan := bytes.Replace(s.Plan(t, "migrate up orders").Plan, []byte(`,"undo":"promised"`), nil, 1)
 
 	view, err := s.ParseChange(t, "migrate up orders").Run(t.Context(), newUndoableRequest(), plan, IgnoreProgress)
 
@@ -55,6 +59,45 @@ func TestResultThatRefersToLogHasItsCauseThere(t *testing.T) {
 	}
 	if !strings.Contains(log.String(), `database=orders request=#7 cause="the file has not finished"`) {
 		t.Errorf("log = %q, want the request and the cause", log)
+	}
+}
+
+func TestPromiseOutlastsOnlyAnIncompleteRehearsal(t *testing.T) {
+	s, _ := newReversibleFixture(t)
+	approved := s.Plan(t, "migrate up orders").Plan
+	recheck := s.ParseChange(t, "migrate up orders").LimitToPlan(approved)
+	proved := s.Trace
+
+	s.Trace = rehearse.Trace{RefusalReason: "The schema could not be read."}
+	if planned, err := recheck.Plan(t.Context()); err != nil || !bytes.Equal(planned.Plan, approved) {
+		t.Errorf("after an incomplete rehearsal: got %s, %v, want %s", planned.Plan, err, approved)
+	}
+
+	s.Trace = proved
+	s.Trace.Reverses = proved.Reverses.WithObstacle(0, "The table has grown.")
+	const want = "The promised Undo is no longer possible. The table has grown."
+	if _, err := recheck.Plan(t.Context()); ops.ErrorMessage(err, "") != want {
+		t.Errorf("after an obstacle: error = %v, want %q", err, want)
+	}
+}
+
+func TestOnlyAPromisedUndoSparesTheWarningAboutTheCopy(t *testing.T) {
+	for words, want := range map[string]bool{"migrate up orders": false, "migrate up orders no-undo": true} {
+		s, _ := newReversibleFixture(t)
+		s.WriteFile(t, "4_note.up.sql", "UPDATE orders SET total = 0 WHERE id = 7;")
+		database := s.Tools.Databases["orders"]
+		database.LocalCopies = &command.LocalCopies{Exist: func() bool { return false }}
+		s.Tools.Databases["orders"] = database
+		backups := &FakeRequiredBackups{HasNoStore: true, LocalErr: &ops.Error{Message: "The disk is full."}}
+		s.WithPolicy(policy.Rule{}, backups)
+
+		if view := s.Plan(t, words).View; (view.Verdict() == ops.Critical) != want {
+			t.Errorf("%s: want red = %t, got %s\n%s", words, want, view.Verdict(), view.Short.FormatText())
+		}
+		backups.LocalErr = nil
+		if plan := string(s.Plan(t, words).Plan); !strings.Contains(plan, `"backup":"before"`) {
+			t.Errorf("%s: plan = %s, want a backup if there is room", words, plan)
+		}
 	}
 }
 
@@ -74,6 +117,7 @@ func TestOrphanedRunSaysWhetherItKnowsOfAnUndo(t *testing.T) {
 			}
 			s, log := newLoggingFixture(t, files)
 			s.OrphanedRun = apply.OrphanedRun{Outcome: apply.AllStepsDone}
+			s.OrphanedRun.FinishedSteps = make([]migrate.RecordedStep, 1)
 			change := s.ParseChange(t, "migrate up orders")
 			plan := s.Plan(t, "migrate up orders").Plan
 			if tt.isFolderGone {

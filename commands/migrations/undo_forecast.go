@@ -6,7 +6,6 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/reverse"
 	"github.com/dbbot/dbbot/ops/review/rehearse"
@@ -37,35 +36,47 @@ func describeObstacle(stepCount int, name, reason string) string {
 	return "No Undo, because of " + answer.ShortName(name) + ". " + reason
 }
 
-// hasProvedReverse reports whether all files can be undone, and at least one with its values.
+// hasProvedReverse reports whether all files can be undone with their values.
 func (m migrationPreview) hasProvedReverse() bool {
-	set := m.Rehearsal.Reverses
-	isProved := func(r *reverse.Reverse) bool { return r != nil }
-	_, reason := findUndoObstacle(m.steps, set)
-	return m.forecastsUndo && slices.ContainsFunc(set.Reverses, isProved) && reason == ""
+	reverses := m.Rehearsal.Reverses.Reverses
+	return m.forecastsUndo && len(reverses) > 0 && !slices.Contains(reverses, nil)
 }
 
-// describeUndo returns one line, or "" for a plan that is not about to apply merged files.
+// describeUndoByDownFiles is for a plan in which some files have only their down files.
+func (m migrationPreview) describeUndoByDownFiles() string {
+	line := "Can be undone with " + ops.Plural(len(m.steps), "its down file.", "their down files.")
+	if set := m.Rehearsal.Reverses; canPromiseUndo(m.steps, set) {
+		var names []string
+		for i, r := range set.Reverses {
+			if r == nil {
+				names = append(names, m.steps[i].Step.Migration.Name)
+			}
+		}
+		files := ops.Plural(len(names), "its down file.", "their down files.")
+		line = "Can be undone for a week, but " + answer.JoinFewNames(names) + " only with " + files
+	}
+
+	if m.needsBackup() {
+		return line + " dbbot saves no values for that."
+	}
+	return line
+}
+
+// describeUndo returns one line, which may be empty.
 func (m migrationPreview) describeUndo() string {
 	if !m.forecastsUndo || m.Rehearsal.Failure != nil {
-		return ""
+		return m.describeChosenFiles()
 	}
 	if name, reason := findUndoObstacle(m.steps, m.Rehearsal.Reverses); reason != "" {
 		return describeObstacle(len(m.steps), name, reason)
 	}
 	if !m.hasProvedReverse() {
-		line := "Can be undone with " + ops.Plural(len(m.steps), "its down file.", "their down files.")
-		if m.needsBackup() {
-			return line + " dbbot saves no values for that."
-		}
-		return line
+		return m.describeUndoByDownFiles()
 	}
 
 	var tables []reverse.SavedTable
 	for _, r := range m.Rehearsal.Reverses.Reverses {
-		if r != nil {
-			tables = append(tables, r.Tables...)
-		}
+		tables = append(tables, r.Tables...)
 	}
 	if len(tables) == 0 {
 		return "Can be undone for a week."
@@ -101,10 +112,9 @@ func (m migrationPreview) reverseParts() []answer.Part {
 	var sql strings.Builder
 	savesValues := false
 	for i, r := range slices.Backward(m.Rehearsal.Reverses.Reverses) {
-		migration := m.steps[i].Step.Migration
-		sql.WriteString("-- Reverses " + answer.ShortName(migration.Name) + "\n")
-		sql.WriteString(formatReverse(migration, r))
-		savesValues = savesValues || (r != nil && len(r.Tables) > 0)
+		sql.WriteString("-- Reverses " + answer.ShortName(m.steps[i].Step.Migration.Name) + "\n")
+		sql.WriteString(r.Mask(maskDefinition).FormatSchemaSQL())
+		savesValues = savesValues || len(r.Tables) > 0
 	}
 
 	if savesValues {
@@ -116,12 +126,4 @@ func (m migrationPreview) reverseParts() []answer.Part {
 	const title = "The reverse, which does not run now"
 	code := answer.Code{Title: title, Text: strings.TrimSpace(sql.String()), IsAdvice: true}
 	return []answer.Part{{Section: &section}, {Code: &code}}
-}
-
-func formatReverse(migration migrate.Migration, r *reverse.Reverse) string {
-	if r == nil {
-		bytesLeft := MaxShownSQLBytes
-		return strings.TrimSpace(redactedFileSQL(migration.Down, &bytesLeft).Text) + "\n"
-	}
-	return r.Mask(maskDefinition).FormatSchemaSQL()
 }

@@ -3,6 +3,7 @@ package migrations
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -19,7 +20,7 @@ import (
 	"github.com/dbbot/dbbot/ops/tablerows"
 )
 
-// An undo is a plan of migrate down. A migration without a down file gets the reverse that its run has stored.
+// An undo is a plan of migrate down. A migration gets the reverse that its run has stored, or else its down file.
 
 // storedReverses has the runs whose reverses a plan may use.
 type storedReverses []reverse.Run
@@ -44,11 +45,18 @@ func (s storedReverses) addToStatus(status migrate.Status) migrate.Status {
 	return status.WithReverses(reversed)
 }
 
-// undoPreview is what a plan knows about its generated steps. It is zero if there are none.
+// undoPreview is what a plan knows about its generated steps.
 type undoPreview struct {
 	stored  storedReverses
 	since   reverse.LaterWrites
 	choices reverse.Choices
+
+	refusal        error  // the reverses no longer fit the database
+	reverseRefusal string // see wantedSteps
+	hasDownFiles   bool   // that a stored reverse replaces
+
+	keepsHistory bool
+	laterReaders []string // with keepsHistory: the later migrations that read the tables
 
 	breaksNewerCode bool // it drops, renames or requires something
 }
@@ -67,7 +75,22 @@ func (t Tools) chooseUndoSteps(
 		return nil, err
 	}
 
+	for i, run := range stored {
+		stored[i].Files = ops.Filter(run.Files, func(f reverse.StoredFile) bool {
+			return wanted.reverseRefusal == "" || !m.hasDownFile(f.Name)
+		})
+	}
+	m.undo = undoPreview{stored: stored, reverseRefusal: wanted.reverseRefusal}
+
 	steps, err = chooseSteps(stored.addToStatus(m.Status), wanted)
+	if err == nil && wanted.keepsHistory {
+		err = &ops.Error{Message: "No migration has run since, so only-values is not needed.", Hint: "Leave it out."}
+	}
+	if blocked, hasLater := errors.AsType[*migrate.LaterError](err); hasLater && wanted.keepsHistory {
+		steps, err = m.planReturnOfValues(blocked)
+	} else if hasLater {
+		err = m.offerWaysPastLaterFiles(err, blocked, wanted)
+	}
 	if err != nil {
 		return nil, stored.explainMissingReverse(err, m.Status)
 	}
@@ -76,9 +99,17 @@ func (t Tools) chooseUndoSteps(
 	if len(reverses) == 0 {
 		return steps, nil
 	}
-	m.undo = undoPreview{stored: stored}
+	m.undo.hasDownFiles = !wanted.keepsHistory && slices.ContainsFunc(steps, func(s migrate.Step) bool {
+		return s.File().IsGenerated && m.hasDownFile(s.Migration.Name)
+	})
+	if wanted.keepsHistory {
+		if _, err := session.RunReadOnly(ctx, reverse.AcceptNewColumns(history, reverses)); err != nil {
+			return nil, err
+		}
+	}
 	readSince := tablerows.StoreResult(&m.undo.since, reverse.ReadLaterWrites(history, reverses))
 	if _, err := session.RunReadOnly(ctx, readSince); err != nil {
+		m.undo.refusal = err
 		return nil, err
 	}
 	if m.undo.choices, err = chooseValues(m.undo.since, wanted); err != nil {
@@ -91,6 +122,24 @@ func (t Tools) chooseUndoSteps(
 		}
 	}
 	return steps, nil
+}
+
+func (d DatabaseMigrations) hasDownFile(name string) bool {
+	m, _ := ops.Find(d.Set.Migrations, func(m migrate.Migration) bool { return m.Name == name })
+	return m.Down != nil && !m.Down.IsBlank()
+}
+
+// explainRefusedReverse returns "" unless the stored reverses cannot run, and down files could replace some of them.
+func (m migrationPreview) explainRefusedReverse() string {
+	switch f := m.Rehearsal.Failure; {
+	case !m.undo.hasDownFiles || errors.Is(m.undo.refusal, ops.ErrUnavailable):
+		return ""
+	case m.undo.refusal != nil:
+		return answer.ErrorText(m.undo.refusal)
+	case f != nil && f.Certain:
+		return "dbbot's reverse would fail: " + formatServerError(f.Message, f.Code) + "."
+	}
+	return ""
 }
 
 // findStartOfRun returns the version at which the request to undo began.
@@ -128,13 +177,9 @@ func (t Tools) readStoredReverses(ctx context.Context, d DatabaseMigrations) (st
 	steps := d.Status.ListLastUpSteps()
 	steps = steps[:min(len(steps), reverse.MaxFiles)]
 	for _, request := range slices.Compact(ops.Map(steps, func(s migrate.RecordedStep) int64 { return s.Request })) {
-		run, err := reverse.ReadRun(ctx, t.TaskRecords, d.Target.Database, request)
+		run, err := t.readStoredRun(ctx, d.Target.Database, request)
 		if err != nil {
-			return nil, &ops.Error{
-				Message: "dbbot could not read the stored reverses.",
-				Hint:    "Try again in a moment.",
-				Cause:   fmt.Errorf("%w: %w", ops.ErrUnavailable, err),
-			}
+			return nil, err
 		}
 
 		run.Files = ops.Filter(run.Files, func(file reverse.StoredFile) bool {
@@ -145,6 +190,28 @@ func (t Tools) readStoredReverses(ctx context.Context, d DatabaseMigrations) (st
 		stored = append(stored, run)
 	}
 	return stored, nil
+}
+
+// readStoredRun completes the reverses of a run that was interrupted.
+func (t Tools) readStoredRun(ctx context.Context, database string, request int64) (reverse.Run, error) {
+	run, err := reverse.ReadRun(ctx, t.TaskRecords, database, request)
+	if err != nil {
+		return run, newUnreadReversesError(err)
+	}
+	if len(run.Unsummarized) > 0 {
+		session := t.Migrator.NewSession(database)
+		defer session.Close()
+		_, err = session.RunReadOnly(ctx, run.Summarize)
+	}
+	return run, err
+}
+
+func newUnreadReversesError(cause error) error {
+	return &ops.Error{
+		Message: "dbbot could not read the stored reverses.",
+		Hint:    "Try again in a moment.",
+		Cause:   fmt.Errorf("%w: %w", ops.ErrUnavailable, cause),
+	}
 }
 
 // explainMissingReverse adds why dbbot has kept no reverse of a file that lacks a down file.
@@ -198,7 +265,7 @@ func (t Tools) addStoredReverses(
 	ctx context.Context, plan MigrationPlan, set migrate.MigrationSet,
 ) (_ migrate.MigrationSet, stored storedReverses, _ error) {
 	for _, step := range ops.Filter(plan.Steps, func(s plannedStep) bool { return s.ReverseOf != 0 }) {
-		run, err := reverse.ReadRun(ctx, t.TaskRecords, plan.Alias, int64(step.ReverseOf))
+		run, err := t.readStoredRun(ctx, plan.Alias, int64(step.ReverseOf))
 		if err != nil {
 			return set, nil, err
 		}

@@ -2,6 +2,9 @@ package migrations
 
 import (
 	"context"
+	"errors"
+	"maps"
+	"slices"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/requests"
@@ -10,58 +13,79 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/reverse"
-	"github.com/dbbot/dbbot/ops/review"
 	"github.com/dbbot/dbbot/ops/review/rehearse"
 	"github.com/dbbot/dbbot/ops/tablerows"
 )
 
 // undoRecording prepares the undo of a run of up migrations.
 type undoRecording struct {
-	request   approval.Request
-	steps     []apply.PreparedStep
-	rehearsed reverse.Set
-	recorders []*reverse.Recorder // by step; may be shorter than steps, and have nils
+	request    approval.Request
+	steps      []apply.PreparedStep
+	rehearsed  reverse.Set
+	isPromised bool
+	recorders  []*reverse.Recorder // by step; may be shorter than steps, and have nils
 }
 
 // beginUndoRecording sets the observers of the steps.
-func (t Tools) beginUndoRecording(request approval.Request, steps []apply.PreparedStep) undoRecording {
-	recording := undoRecording{request: request, steps: steps}
-	if t.TaskRecords == nil || steps[0].Step.Down {
-		return recording
+func (t Tools) beginUndoRecording(
+	ctx context.Context, request approval.Request, plan MigrationPlan, steps []apply.PreparedStep,
+) (u undoRecording, err error) {
+	u = undoRecording{request: request, steps: steps, rehearsed: newSkippedSet(len(steps))}
+	if t.TaskRecords == nil || steps[0].Step.Down || plan.Undo == undoSkipped {
+		return u, nil
 	}
 
-	recording.rehearsed = t.Rehearsals.FindReverses(request.Target.Database, review.ToParsedSteps(steps))
-	recording.recorders = reverse.NewRecorders(recording.rehearsed, int64(request.ID), request.RequestedAt)
-	for i, recorder := range recording.recorders {
-		if recorder != nil {
-			steps[i].Observer = recorder
-		}
+	if u.rehearsed, err = reverse.ReadProvedSet(ctx, t.TaskRecords, buildProvedSetKey(plan.Alias, steps)); err != nil {
+		return u, newUnreadReversesError(err)
 	}
-	return recording
-}
+	u.isPromised = plan.Undo == undoPromised
+	if u.isPromised && !canPromiseUndo(steps, u.rehearsed) {
+		return u, newLostUndoError(steps, u.rehearsed)
+	}
 
-// buildRun returns the reverses of the finished steps, and the errors of those that have kept none.
-func (u undoRecording) buildRun(finishedCount int) (run reverse.Run, failures []error) {
-	run = reverse.Run{Request: int64(u.request.ID), RequestedAt: u.request.RequestedAt}
-	kept := u.rehearsed
-	for i, recorder := range u.recorders[:min(finishedCount, len(u.recorders))] {
+	u.recorders = reverse.NewRecorders(u.rehearsed, int64(request.ID), request.RequestedAt)
+	for i, recorder := range u.recorders {
 		if recorder == nil {
 			continue
 		}
-		recorded, err := recorder.Result()
-		if err != nil {
-			kept = kept.WithObstacle(i, reverse.Explain(err))
-			failures = append(failures, err)
+		steps[i].Observer = recorder
+		if u.isPromised {
+			recorder.Promise(func(ctx context.Context, _ *reverse.Reverse) error {
+				run, _ := u.buildRun(i + 1)
+				return reverse.SaveRun(ctx, t.TaskRecords, plan.Alias, run)
+			})
+		}
+	}
+	return u, nil
+}
+
+// buildRun returns the reverses of the first steps, and the errors of those that have kept none.
+func (u undoRecording) buildRun(stepCount int) (run reverse.Run, failures []error) {
+	run = reverse.Run{Request: int64(u.request.ID), RequestedAt: u.request.RequestedAt}
+	kept := u.rehearsed
+	for i, recorder := range u.recorders[:min(stepCount, len(u.recorders))] {
+		if recorder == nil {
 			continue
 		}
 
 		m := u.steps[i].Step.Migration
-		file := reverse.StoredFile{Name: m.Name, Path: m.Up.Path, Sum: m.Up.Sum, Version: m.Version, Reverse: recorded}
-		run.Files = append(run.Files, file)
+		file := reverse.StoredFile{Name: m.Name, Path: m.Up.Path, Sum: m.Up.Sum, Version: m.Version, Step: i}
+		file.Reverse = recorder.Reverse
 		run.History = recorder.History()
+		switch _, err := recorder.Result(); {
+		case err == nil:
+			run.Files = append(run.Files, file)
+		case recorder.IsStored():
+			run.Unsummarized = append(run.Unsummarized, file)
+		case m.IsReversible():
+			failures = append(failures, err)
+		default:
+			kept = kept.WithObstacle(i, reverse.Explain(err))
+			failures = append(failures, err)
+		}
 	}
 
-	run.IrreversibleFile, run.Reason = findUndoObstacle(u.steps[:finishedCount], kept)
+	run.IrreversibleFile, run.Reason = findUndoObstacle(u.steps[:stepCount], kept)
 	return run, failures
 }
 
@@ -86,6 +110,9 @@ func (t Tools) offerUndo(ctx context.Context, outcome *answer.View, recording un
 	}
 	if err != nil {
 		t.logUndoError("undo: could not store the reverses", request, err)
+	}
+	if recording.isPromised { // each reverse was stored before its commit
+		err = nil
 	}
 	addUndoOffer(outcome, request, len(report.FinishedSteps), len(recording.steps), run, err)
 }
@@ -154,4 +181,56 @@ func (t Tools) addUndoCheck(
 	}
 	outcome.AddWithSeverity(&section)
 	outcome.Short.AddWithSeverity(answer.Paragraph(section.Severity, section.Summary))
+}
+
+// noteUndoneFiles lets the cards of earlier requests say what the finished down steps have done to their files.
+func (t Tools) noteUndoneFiles(ctx context.Context, outcome *answer.View, undo approval.Request, plan MigrationPlan) {
+	if t.Requests == nil || t.TaskRecords == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), outcomeReadTimeout)
+	defer cancel()
+
+	names := ops.Map(plan.Steps[:outcome.Result.FinishedSteps], func(s plannedStep) string { return s.Name })
+	_, history, err := t.Migrator.ReadHistory(ctx, plan.Alias)
+	for _, steps := range groupByRequest(history.RecordedSteps) {
+		undone := ops.UndoneFiles{Request: steps[0].Request, OnlyValues: plan.KeepsHistory, IsComplete: true}
+		for _, step := range steps {
+			if slices.Contains(names, step.Name) {
+				undone.Names = append(undone.Names, step.Name)
+			} else if !step.Down {
+				undone.IsComplete = false
+			}
+		}
+		if len(undone.Names) == 0 {
+			continue
+		}
+
+		request, findErr := t.Requests.FindRequest(ctx, approval.RequestID(undone.Request))
+		if findErr == nil && isStepOfRequest(steps[0], request) {
+			outcome.Undone = append(outcome.Undone, undone)
+		}
+		if plan.KeepsHistory {
+			err = errors.Join(err, reverse.ForgetValues(ctx, t.TaskRecords, plan.Alias, undone.Request, undone.Names))
+		}
+		err = errors.Join(err, findErr)
+	}
+	if err != nil {
+		t.logUndoError("undo: could not note which requests it has undone", undo, err)
+	}
+}
+
+// groupByRequest returns the last run of each migration. Down is set if it has been undone since.
+func groupByRequest(recorded []migrate.RecordedStep) [][]migrate.RecordedStep {
+	byName := map[string]migrate.RecordedStep{}
+	for _, step := range recorded {
+		if step.Down {
+			step = byName[step.Name]
+			step.Down = true
+		}
+		byName[step.Name] = step
+	}
+
+	steps := ops.Map(slices.Sorted(maps.Keys(byName)), func(name string) migrate.RecordedStep { return byName[name] })
+	return ops.GroupBy(steps, func(step migrate.RecordedStep) int64 { return step.Request })
 }

@@ -17,6 +17,7 @@ func UpCommand(t Tools) command.Command {
 
 func (w wantedSteps) limitToPlan(approved MigrationPlan) wantedSteps {
 	w.requestedNames = ops.Map(approved.Steps, func(s plannedStep) string { return s.Name })
+	w.undoPlan = approved.Undo
 	return w
 }
 

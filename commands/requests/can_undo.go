@@ -1,6 +1,7 @@
 package requests
 
 import (
+	"slices"
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -39,4 +40,19 @@ func BlamedUndoButtons(r approval.Request) []answer.Button {
 	}
 	confirm := command.NewRequestConfirm(undo.Name+"?", undo.Warning)
 	return []answer.Button{{Name: undo.Name, Call: undo.Call, Confirm: confirm}}
+}
+
+// DescribeUndoneFiles is for the card of the request that has applied them.
+func DescribeUndoneFiles(undo approval.Request, undone ops.UndoneFiles) answer.Text {
+	format := "%v undid %v on %v with request %s."
+	if undone.OnlyValues {
+		format = "%v returned the values from before %v on %v with request %s. The history is unchanged."
+	}
+	names := answer.LiteralNames(undone.Names)
+	return answer.Textf(format, command.RequesterText(undo), names, DescribeTarget(undo.Target), undo.ID)
+}
+
+func hasUndoButton(p answer.Part) bool {
+	isUndo := func(b answer.Button) bool { return b.Call.Path == command.MigrateDownInfo.Path }
+	return p.Section != nil && slices.ContainsFunc(p.Section.Buttons, isUndo)
 }

@@ -20,6 +20,9 @@ type CardFacts struct {
 
 	BuildWarnings answer.BuildWarnings // only a pending request shows them
 	Shortage      answer.Text          // why too few people can approve, and what helps; nil if there are enough
+
+	Undos    []answer.Text // who has undone migrations of the request
+	IsUndone bool          // all of them
 }
 
 // CardView builds the card of a request from the short forms of its plan and its outcome. The card adds the requester,
@@ -286,6 +289,13 @@ func (s storedViews) buildEndedCard(facts CardFacts) answer.View {
 		card = s.newCard(max(outcome.Severity, severityOf(facts.FollowUp)))
 	}
 	card.Lead = describeEnd(r, outcome.Lead)
+	if facts.IsUndone { // the outcome no longer holds
+		card = answer.NewShort(ops.NoSeverity, "↩️ Undone: "+s.shortPlan().Title)
+		card.Lead = answer.JoinTexts(" ", facts.Undos...)
+		outcome.Parts = slices.DeleteFunc(outcome.Parts, hasUndoButton)
+	} else {
+		card.AddParagraph(ops.NoSeverity, facts.Undos...)
+	}
 	card.AddParagraph(ops.NoSeverity, describeBrokenGlass(r))
 
 	card.Parts = append(card.Parts, outcome.Parts...)

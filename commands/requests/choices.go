@@ -180,6 +180,9 @@ func FindButtonCall(r approval.Request, button string) ops.CommandCall {
 		if !r.Requester.IsDbbot() { // the reason of a scheduled request is its schedule
 			call.Reason = r.Reason
 		}
+		if count, isCounted := call.Args["n"].(int); isCounted { // only the remaining files
+			call.Args["n"] = max(1, count-ReadResult(r).FinishedSteps)
+		}
 		return call
 	case IsPlanButton(button):
 		return command.RequestInfo.Call(r.ID.String())

@@ -38,8 +38,14 @@ func FindIrreversibleName(err error) string {
 	return cause.name
 }
 
+// LaterError is the cause of a refusal, if other migrations have run after those to undo. Both lists begin with the
+// newest.
+type LaterError struct{ Own, Later []Migration }
+
+func (l *LaterError) Error() string { return "later migrations have run" }
+
 // WithReverses returns the status for undoing applied migrations with generated down files. The folder may lack these
-// migrations, or have another text. A down file of the folder wins, unless it is empty.
+// migrations, or have another text. They replace the down files of the folder.
 func (s Status) WithReverses(reversed []Migration) Status {
 	s.reversed = reversed
 	if len(s.set.Migrations) == 0 && len(s.missingWithAccepted) == 0 { // an empty folder of Drizzle lacks nothing
@@ -62,9 +68,7 @@ func (s Status) WithReverses(reversed []Migration) Status {
 func (s Status) listAppliedNewestFirst() []Migration {
 	return ops.Map(s.Tool.Definition().appliedNewestFirst(s), func(m Migration) Migration {
 		hasVersion := func(other Migration) bool { return s.RecordedVersion(other) == s.RecordedVersion(m) }
-		reversed, isReversed := ops.Find(s.reversed, hasVersion)
-		hasOwnDown := m.Name == reversed.Name && m.Down != nil && !m.Down.IsBlank()
-		if isReversed && !hasOwnDown {
+		if reversed, isReversed := ops.Find(s.reversed, hasVersion); isReversed {
 			return reversed
 		}
 		return m
@@ -86,6 +90,15 @@ func (s Status) ListLastUpSteps() (steps []RecordedStep) {
 
 // PlanUndo returns the steps that undo what a request has applied. from is the version at which its run began.
 func (s Status) PlanUndo(request int64, from string) ([]Step, error) {
+	return s.planUndo(request, from, false)
+}
+
+// PlanUndoWithLater also undoes what dbbot has applied since.
+func (s Status) PlanUndoWithLater(request int64, from string) ([]Step, error) {
+	return s.planUndo(request, from, true)
+}
+
+func (s Status) planUndo(request int64, from string, includesLater bool) ([]Step, error) {
 	if err := s.checkCanRun(); err != nil {
 		return nil, err
 	}
@@ -100,6 +113,10 @@ func (s Status) PlanUndo(request int64, from string) ([]Step, error) {
 		}
 	}
 
+	if includesLater {
+		own = slices.Concat(later, own)
+		later = nil
+	}
 	for _, m := range s.listAppliedAbove(applied, own, from) { // the tool itself may have applied them
 		if !slices.Contains(own, m) && !slices.Contains(later, m) && !s.hasRunBefore(m, request) {
 			later = append(later, m)
@@ -110,6 +127,7 @@ func (s Status) PlanUndo(request int64, from string) ([]Step, error) {
 		return nil, &ops.Error{
 			Message: fmt.Sprintf("Request #%d cannot be undone, because %s ran after it.", request, names),
 			Hint:    "Undo " + ops.Plural(len(later), "that", "those") + " first, or merge a correcting file.",
+			Cause:   &LaterError{Own: own, Later: later},
 		}
 	}
 

@@ -20,7 +20,6 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/history"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/postgres/scratchserver"
-	"github.com/dbbot/dbbot/ops/reverse"
 	"github.com/dbbot/dbbot/ops/review/lint"
 	"github.com/dbbot/dbbot/ops/review/rehearse"
 	"github.com/dbbot/dbbot/ops/tablerows"
@@ -192,14 +191,6 @@ func (s Service) CanRehearseOnRows(database string) bool {
 // CanRehearseOnBackup reports whether RehearseOnRows can try merged files whose tables are too large for a fresh copy.
 func (s Service) CanRehearseOnBackup(database string) bool {
 	return s.CanRehearse(database) && s.databases[database].Rehearsal.Backups != nil
-}
-
-// FindReverses returns the reverses from the last rehearsal of these steps. The set is empty if there was none.
-func (s Service) FindReverses(database string, steps []lint.ParsedStep) reverse.Set {
-	if !s.CanRehearse(database) {
-		return reverse.Set{}
-	}
-	return s.rehearser.FindReverses(*s.databases[database].Rehearsal, steps)
 }
 
 // NeedsBackup reports whether merged steps use such tables. It requires CanRehearseOnBackup.

@@ -283,3 +283,18 @@ func describeKey(key string) string {
 func describeName(quoted string) string {
 	return ops.PrintableName(strings.TrimPrefix(strings.ReplaceAll(quoted, `"`, ""), "public."))
 }
+
+// AcceptNewColumns returns a function after which the reverses also fit tables that have got further columns.
+func AcceptNewColumns(history toolhistory.TableName, reverses []*Reverse) func(context.Context, *pgx.Conn) error {
+	return func(ctx context.Context, tx *pgx.Conn) error {
+		present, err := ReadSums(ctx, tx, history, reverses...)
+		for _, r := range reverses {
+			for key, sum := range r.selectSums(present) {
+				if r.After[key] == "" && strings.HasPrefix(key, "COLUMN ") {
+					r.After[key] = sum
+				}
+			}
+		}
+		return err
+	}
+}

@@ -21,12 +21,16 @@ const storeTimeout = 3 * time.Second
 // ErrLostUndo is the cause of the error with which a Recorder stops a file.
 var ErrLostUndo = errors.New("the file would have had no undo")
 
-// Promise makes each failure of the recorder stop its file. store gets the reverse before the commit, without its
-// summary.
+// Promise makes each failure of the recorder stop its file. store must store the reverse. It is called before
+// the commit, when the summary is still missing.
 func (r *Recorder) Promise(store func(context.Context, *Reverse) error) { r.store = store }
 
-// IsStored reports whether a committed file has its promised reverse, even if Result lacks it.
-func (r *Recorder) IsStored() bool { return r.isChecked }
+// IsStored reports whether a committed file has its promised reverse, even if a later read has failed. Only a file with
+// several transactions can still lose it, by a difference from the copy.
+func (r *Recorder) IsStored() bool {
+	reason, hasReason := errors.AsType[*ops.Error](r.failure)
+	return r.store != nil && (!hasReason || reason.Cause != nil)
+}
 
 func (r *Reverse) savesValues() bool { return len(r.Tables)+len(r.Sequences) > 0 }
 

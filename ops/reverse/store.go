@@ -3,7 +3,10 @@ package reverse
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
+
+	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops/tablerows"
 	"github.com/dbbot/dbbot/ops/task"
@@ -14,12 +17,29 @@ import (
 // steps in the migrated database.
 var storedRuns = task.Kind[Run]{Name: "reverses", Version: 1, TTL: tablerows.UndoTTL}
 
+// provedSets carry the result of a rehearsal to the run, whose own rehearsal may fail.
+var provedSets = task.Kind[Set]{Name: "proved_reverses", Version: 1, TTL: tablerows.UndoTTL}
+
+// SaveProvedSet takes a key that identifies the database and the files.
+func SaveProvedSet(ctx context.Context, store task.Store, key string, set Set) error {
+	return provedSets.Write(ctx, store, key, set)
+}
+
+// ReadProvedSet returns an empty set if none was saved.
+func ReadProvedSet(ctx context.Context, store task.Store, key string) (Set, error) {
+	record, err := provedSets.Read(ctx, store, key)
+	return record.Value, err
+}
+
 // Run has the reverses that a request has kept.
 type Run struct {
 	Request     int64
 	RequestedAt time.Time
 	History     toolhistory.TableName
 	Files       []StoredFile
+
+	// Unsummarized has the files that were stored before their commits. Only the history shows whether these followed.
+	Unsummarized []StoredFile `json:",omitempty"`
 
 	IrreversibleFile, Reason string // the last file without a reverse, and a sentence about it; may be empty
 }
@@ -28,6 +48,7 @@ type Run struct {
 type StoredFile struct {
 	Name, Path, Sum string
 	Version         uint64
+	Step            int // of the run
 	Reverse         *Reverse
 }
 
@@ -45,4 +66,33 @@ func ReadRun(ctx context.Context, store task.Store, database string, request int
 		return Run{}, err
 	}
 	return record.Value, nil
+}
+
+// Summarize adds the unsummarized files to the others. It only reads the migrated database.
+func (r *Run) Summarize(ctx context.Context, tx *pgx.Conn) error {
+	for _, file := range r.Unsummarized {
+		s := saver{Reverse: file.Reverse, table: tablerows.NewMigrationUndoTable(r.Request, r.RequestedAt, file.Step)}
+		var exists bool
+		err := tx.QueryRow(ctx, "SELECT pg_catalog.to_regclass($1) IS NOT NULL", s.table.String()).Scan(&exists)
+		if err == nil && exists { // otherwise it has saved nothing, or ReadLaterWrites refuses it
+			err = s.summarize(ctx, tx)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	r.Files = append(r.Files, r.Unsummarized...)
+	r.Unsummarized = nil
+	return nil
+}
+
+// ForgetValues is for files whose values have returned, and that stay applied. A later undo only changes the history.
+func ForgetValues(ctx context.Context, store task.Store, database string, request int64, names []string) error {
+	return storedRuns.Update(ctx, store, buildRunKey(database, request), func(run *Run, _ time.Time) {
+		for _, file := range slices.Concat(run.Files, run.Unsummarized) {
+			if slices.Contains(names, file.Name) {
+				*file.Reverse = Reverse{}
+			}
+		}
+	})
 }

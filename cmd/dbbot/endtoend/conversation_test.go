@@ -24,7 +24,7 @@ import (
 //	bot to everyone: …                 bot to everyone, again: …
 //	bot to ana, finally: …             what it says in the end, however often it changes until then
 //	bot to ana directly: …             bot to ana in the thread: … | in a form: … | at home: …
-//	slackbot to ana: …                 gus hears nothing
+//	slackbot to ana: …                 gus hears nothing       ana scrolls up to: what a card says now
 //	a session of orders, called bob    bob is gone | bob is there; {bob} in any text is its pid
 //	somebody waits for bob             bob lets go             the newest card is deleted          bob reads orders
 //	minutes pass until something is wrong | minutes pass until it is good again | minutes pass until all is well | an hour passes

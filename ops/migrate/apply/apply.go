@@ -348,7 +348,11 @@ func (r *run) addFinishedStepsToError(err error) error {
 	if n == 0 {
 		return userErr
 	}
-	finished := " Before that, " + ops.FormatCount(n, "migration") + " of this run " + ops.Plural(n, "was applied and remains", "were applied and remain") + "."
+	result := ops.Plural(n, "was applied and remains", "were applied and remain")
+	if r.report.FinishedSteps[0].Step.Down {
+		result = ops.Plural(n, "was undone", "were undone")
+	}
+	finished := " Before that, " + ops.FormatCount(n, "migration") + " of this run " + result + "."
 	return &ops.Error{Message: userErr.Message + finished, Hint: userErr.Hint, Cause: userErr}
 }
 

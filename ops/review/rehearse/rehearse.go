@@ -131,9 +131,6 @@ func (r *Rehearser) Rehearse(ctx context.Context, o Options, live *apply.Conn, s
 	if o.CopiesSmallTables {
 		r.rememberLargeTables(o, steps, trace)
 	}
-	if o.PreparesReverses {
-		r.rememberReverses(buildLargeTablesKey(o, steps), trace.Reverses)
-	}
 	if o.AvoidsLiveServer && trace.RefusalReason != "" {
 		return Trace{SkipReason: trace.RefusalReason}
 	}

@@ -3,7 +3,10 @@ package rehearse
 import (
 	"cmp"
 	"context"
+	"errors"
+	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -11,7 +14,6 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/reverse"
-	"github.com/dbbot/dbbot/ops/review/lint"
 )
 
 // The rehearsal on the schema also gives package reverse its readings, and then its copy. That is optional, so its
@@ -30,6 +32,7 @@ const (
 type fileObserver struct {
 	history  migrate.HistoryTable
 	first    int            // the first step that gets a reverse
+	unowned  []string       // the tables of other roles
 	files    []reverse.File // by step
 	current  *reverse.File  // nil before the first observed file
 	obstacle reverse.Set
@@ -37,13 +40,13 @@ type fileObserver struct {
 
 // newFileObserver returns nil if no file needs a reverse.
 func (r *rehearsalRun) newFileObserver() *fileObserver {
-	first := slices.IndexFunc(r.steps, func(s lint.ParsedStep) bool { return !s.Step.Migration.IsReversible() })
-	if !r.options.PreparesReverses || first < 0 {
+	if !r.options.PreparesReverses {
 		return nil
 	}
 
-	o := &fileObserver{history: r.real.history, first: first, files: make([]reverse.File, len(r.steps))}
-	if oldest := len(r.steps) - reverse.MaxFiles; first < oldest {
+	o := &fileObserver{history: r.real.history, files: make([]reverse.File, len(r.steps))}
+	o.unowned = slices.Collect(maps.Keys(r.real.unownedTables))
+	if oldest := len(r.steps) - reverse.MaxFiles; oldest > 0 {
 		o.first = oldest
 		files := ops.FormatCount(reverse.MaxFiles, "file")
 		o.addObstacle(oldest-1, "dbbot prepares a reverse only for the last "+files+" of a run.")
@@ -81,6 +84,7 @@ func (f *fileObserver) sendAndRead(ctx context.Context, conn *pgx.Conn, step int
 }
 
 func (f *fileObserver) addReading(step int, reading reverse.Reading) {
+	reading.DisownTables(f.unowned)
 	if f.current != nil {
 		reading.ShareObjectsOf(f.current.Before)
 		f.current.After = reading
@@ -126,21 +130,39 @@ func (r *rehearsalRun) prepareReverses(ctx context.Context, o *fileObserver) {
 	for step := last; step >= o.first && (set.Obstacle == nil || step > set.Obstacle.Step); step-- {
 		file := &o.files[step]
 		file.Script = r.steps[step].Script
-		file.HasDownFile = r.steps[step].Step.Migration.IsReversible()
 		file.IsLast = step == last
 
 		prepared, err := r.prepareReverse(ctx, *file)
-		switch {
-		case err != nil && file.HasDownFile:
+		set.Reverses[step] = prepared
+		if err == nil {
+			continue
+		}
+		set = r.dropReverse(set, step, err)
+		if step > o.first && r.steps[step].Step.Migration.IsReversible() && !r.getPastFile(ctx, *file) {
 			set = set.WithObstacle(step-1, "A later file of the run has changes that dbbot cannot reverse.")
-		case err != nil:
-			set = set.WithObstacle(step, r.explainMissingReverse(err))
-		case !file.HasDownFile:
-			set.Reverses[step] = prepared
 		}
 	}
 	r.trace.Reverses = set
 	r.trace.reversedFiles = o.files
+}
+
+// dropReverse leaves a file to its down file. Without one, it is an obstacle for the earlier files too.
+func (r *rehearsalRun) dropReverse(set reverse.Set, step int, err error) reverse.Set {
+	reason := r.explainMissingReverse(err)
+	if !r.steps[step].Step.Migration.IsReversible() {
+		return set.WithObstacle(step, reason)
+	}
+	set.Reverses = slices.Clone(set.Reverses)
+	set.Reverses[step] = nil
+	return set
+}
+
+// getPastFile changes the copy's schema back for the earlier files, if a file has only its down file.
+func (r *rehearsalRun) getPastFile(ctx context.Context, file reverse.File) (isPast bool) {
+	file.HasDownFile = true
+	file.IsLast = false
+	_, err := reverse.Prepare(ctx, r.conn, listResetStatements(r.listSettingStatements()), r.real.history, file)
+	return err == nil
 }
 
 func (r *rehearsalRun) prepareReverse(ctx context.Context, file reverse.File) (*reverse.Reverse, error) {
@@ -149,7 +171,21 @@ func (r *rehearsalRun) prepareReverse(ctx context.Context, file reverse.File) (*
 	if err != nil {
 		return nil, err
 	}
-	return prepared, r.checkWritesNoStandIn(prepared)
+	return prepared, cmp.Or(r.checkWritesNoStandIn(prepared), r.checkMayDropTriggers(prepared))
+}
+
+// checkMayDropTriggers is for the one object that a role can add to another role's table, but cannot remove. Supabase
+// allows that for its own tables.
+func (r *rehearsalRun) checkMayDropTriggers(prepared *reverse.Reverse) error {
+	for _, key := range prepared.ChangedKeys {
+		_, table, _ := strings.Cut(key, " ON ")
+		schema, _, _ := strings.Cut(table, ".")
+		_, isUnowned := r.real.unownedTables[table]
+		if isUnowned && strings.HasPrefix(key, "TRIGGER ") && !slices.Contains(r.real.providerSchemas, schema) {
+			return &ops.Error{Message: "Only the owner of " + ops.PrintableName(table) + " could remove its trigger."}
+		}
+	}
+	return nil
 }
 
 func (r *rehearsalRun) checkWritesNoStandIn(prepared *reverse.Reverse) error {
@@ -188,7 +224,7 @@ func (r *rehearsalRun) completeReverses(ctx context.Context, cacheKey string) {
 	if !isCached {
 		proved = r.proveReversesOnRows(ctx, needsProof)
 	}
-	if proved.Obstacle == t.Reverses.Obstacle { // another attempt may succeed
+	if countReverses(proved) == countReverses(t.Reverses) { // another attempt may succeed
 		r.rehearser.rememberReverses(cacheKey, proved)
 	}
 	t.Reverses = proved
@@ -200,11 +236,18 @@ func (r *rehearsalRun) checkSavedTables(ctx context.Context) {
 		if prepared == nil {
 			continue
 		}
-		if err := prepared.CheckTables(ctx, r.real.Reader); err != nil {
-			r.trace.Reverses = r.trace.Reverses.WithObstacle(step, r.explainMissingReverse(err))
+		err := prepared.CheckTables(ctx, r.real.Reader)
+		if _, hasReason := errors.AsType[*ops.Error](err); hasReason {
+			r.trace.Reverses = r.dropReverse(r.trace.Reverses, step, err)
+		} else if err != nil {
+			r.trace.Reverses = reverse.Set{}.WithObstacle(step, r.explainMissingReverse(err))
 			return
 		}
 	}
+}
+
+func countReverses(set reverse.Set) int {
+	return len(ops.Filter(set.Reverses, func(r *reverse.Reverse) bool { return r != nil }))
 }
 
 // proveReversesOnRows uses a scratch database of its own, so that the saving affects no other check.
@@ -230,7 +273,7 @@ func (r *rehearsalRun) proveReversesOnRows(ctx context.Context, needsProof func(
 			proved, proofErr := attempt.proveReverse(ctx, file, set.Reverses[step])
 			set.Reverses[step] = proved
 			if proofErr != nil {
-				set = set.WithObstacle(step, r.explainMissingReverse(proofErr))
+				set = r.dropReverse(set, step, proofErr)
 			}
 		}
 		return err
@@ -242,7 +285,7 @@ func (r *rehearsalRun) proveReversesOnRows(ctx context.Context, needsProof func(
 	}
 	if err != nil {
 		r.explainMissingReverse(err)
-		return set.WithObstacle(len(r.steps)-1, "dbbot could not try its reverse on a copy of the rows.")
+		return reverse.Set{}.WithObstacle(len(r.steps)-1, "dbbot could not try its reverse on a copy of the rows.")
 	}
 	return set
 }
@@ -269,6 +312,13 @@ func (r *rehearsalRun) selectTablesForProof(ctx context.Context, attempt *rehear
 func (r *rehearsalRun) proveReverse(
 	ctx context.Context, file reverse.File, prepared *reverse.Reverse,
 ) (proved *reverse.Reverse, err error) {
+	for _, table := range prepared.Tables { // the role may own the copy of a table that is another role's
+		if lacking := r.real.unownedTables[table.Name]; lacking != "" {
+			if _, err := r.conn.Exec(ctx, "REVOKE "+lacking+" ON "+table.Name+" FROM CURRENT_USER"); err != nil {
+				return nil, err
+			}
+		}
+	}
 	if proved, err = reverse.ProveOnRows(ctx, r.conn, r.settingsSQL(), file, prepared); err != nil {
 		return nil, err
 	}
@@ -289,7 +339,7 @@ func (r *rehearsalRun) runOneStep(ctx context.Context, step int) error {
 	return err
 }
 
-// rememberReverses keeps the result of the check before a run for that run, and the proof for that check.
+// rememberReverses keeps a proof for the check before the run.
 func (r *Rehearser) rememberReverses(key string, set reverse.Set) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -309,10 +359,4 @@ func (r *Rehearser) findCachedReverses(key string) (_ reverse.Set, isCached bool
 
 	cached, isCached := ops.Find(r.cachedReverses, func(c cachedReverses) bool { return c.key == key })
 	return cached.set, isCached
-}
-
-// FindReverses returns the reverses of the last rehearsal of these steps. The set is empty if there was none.
-func (r *Rehearser) FindReverses(o Options, steps []lint.ParsedStep) reverse.Set {
-	set, _ := r.findCachedReverses(buildLargeTablesKey(o, steps))
-	return set
 }

@@ -43,6 +43,8 @@ type realDatabase struct {
 
 	providerSchemas []string // and the others that are not the application's
 
+	unownedTables map[string]string // by quoted name, with the privileges for writing that the role lacks
+
 	history            toolhistory.TableName
 	replacedExtensions []standin.Extension // a copy gets stand-ins for them
 
@@ -54,6 +56,9 @@ const realDatabaseSQL = `SELECT (SELECT ` + canActBeyondSQL + ` FROM pg_roles me
 		OR EXISTS (SELECT FROM pg_shdepend WHERE classid = to_regclass('pg_parameter_acl')),
 	ARRAY(SELECT rolname::text FROM pg_roles WHERE rolsuper OR rolbypassrls),
 	pg_size_bytes(current_setting('maintenance_work_mem')),
+	(SELECT json_object_agg(format('%s.%I', relnamespace::regnamespace, relname), (SELECT string_agg(privilege, ', ')
+			FROM unnest('{INSERT,UPDATE,DELETE}'::text[]) privilege WHERE NOT has_table_privilege(c.oid, privilege)))
+		FROM pg_class c WHERE relkind IN ('r', 'p') AND c.oid >= 16384 AND NOT pg_has_role(relowner, 'USAGE')),
 	current_setting('TimeZone'), pg_encoding_to_char(encoding), datcollate::text, datctype::text,
 	CASE to_jsonb(d) ->> 'datlocprovider' WHEN 'i' THEN 'icu' WHEN 'b' THEN 'builtin' ELSE '' END,
 	coalesce(to_jsonb(d) ->> 'datlocale', to_jsonb(d) ->> 'daticulocale', '')
@@ -71,7 +76,7 @@ func readRealDatabase(ctx context.Context, live *apply.Conn) (*realDatabase, err
 
 	var batch pgx.Batch
 	batch.Queue(realDatabaseSQL).QueryRow(connect.ScanInto(
-		&r.canActBeyond, &r.hasOtherPowers, &r.exemptRoles, &r.maintenanceBytes, &r.timeZone,
+		&r.canActBeyond, &r.hasOtherPowers, &r.exemptRoles, &r.maintenanceBytes, &r.unownedTables, &r.timeZone,
 		&r.locale.Encoding, &r.locale.Collation, &r.locale.Ctype, &r.locale.Provider, &r.locale.Locale))
 	r.schema = snapshot.QueueRead(&batch)
 	queueStrings(&batch, &r.providerSchemas, "SELECT nspname::text FROM pg_namespace WHERE oid NOT IN ("+ownership.SchemasSQL+")")

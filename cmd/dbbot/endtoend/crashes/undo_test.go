@@ -24,7 +24,6 @@ type undoCrash struct {
 	crashCase
 	isInUndo    bool
 	isCommitted bool // at the kill
-	keepsUndo   bool // the committed migration has stored its reverse
 }
 
 func listUndoCrashes() []undoCrash {
@@ -34,7 +33,7 @@ func listUndoCrashes() []undoCrash {
 		up := crashCase{tool: "migration", at: at, always: at == "written>committed"}
 		down := crashCase{tool: "undo", at: at, always: at == "written"}
 		all = append(all,
-			undoCrash{crashCase: up, isCommitted: isCommitted, keepsUndo: at == "ran"},
+			undoCrash{crashCase: up, isCommitted: isCommitted},
 			undoCrash{crashCase: down, isCommitted: isCommitted, isInUndo: true})
 	}
 	return slices.DeleteFunc(all, func(w undoCrash) bool { return !w.always && !wantsEveryStep() })
@@ -119,12 +118,12 @@ func (c *crashEnvironment) crashAroundUndo(t *testing.T, w undoCrash) {
 		c.expectPrices(t, w, !w.isInUndo)
 	}
 	if !w.isInUndo {
-		c.expectUndoIfOffered(t, state, w, last)
+		c.expectUndo(t, state, w, last)
 	}
 }
 
-// expectUndoIfOffered checks that the card of the applied migration says truly whether it has an undo.
-func (c *crashEnvironment) expectUndoIfOffered(t *testing.T, state *pgx.Conn, w undoCrash, id int64) {
+// expectUndo checks that the applied migration has the undo that its card has promised.
+func (c *crashEnvironment) expectUndo(t *testing.T, state *pgx.Conn, w undoCrash, id int64) {
 	t.Helper()
 	var text string
 	c.waitUntil("the card has the result", func() bool {
@@ -134,14 +133,11 @@ func (c *crashEnvironment) expectUndoIfOffered(t *testing.T, state *pgx.Conn, w 
 		return text != ""
 	})
 
-	hasUndo := !w.isCommitted || w.keepsUndo
-	if want := map[bool]string{true: "You can undo this", false: "No Undo"}[hasUndo]; !strings.Contains(text, want) {
-		t.Errorf("%s: the card says %q, want %q", w.name(), text, want)
+	if !strings.Contains(text, "You can undo this") {
+		t.Errorf("%s: the card says %q, want an Undo", w.name(), text)
 	}
-	if hasUndo {
-		c.completeChange(t, state, fmt.Sprint("undo ", id, " ", w.name()), id)
-		c.expectPrices(t, w, false)
-	}
+	c.completeChange(t, state, fmt.Sprint("undo ", id, " ", w.name()), id)
+	c.expectPrices(t, w, false)
 }
 
 // requestOnce is requestChange for a command with a rehearsal. If Ana typed it again meanwhile, a second request could

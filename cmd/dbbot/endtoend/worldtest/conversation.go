@@ -82,6 +82,7 @@ var stepKinds = []stepKind{
 			c.ExpectMessage(w[1], cmp.Or(Lane(strings.TrimSpace(w[2])), LanePrivate), w[3], w[4])
 		},
 	},
+	{regexp.MustCompile(`(?s)^(\w+) scrolls up to: (.*)$`), (*Conversation).expectEarlierMessage},
 	{regexp.MustCompile(`(?s)^slackbot to (\w+): (.*)$`), func(c *Conversation, w []string) {
 		c.ExpectMessage(w[1], laneSlackbot, "", w[2])
 	}},
@@ -265,6 +266,14 @@ func (c *Conversation) expectMessageForAll(where, how, want string) {
 		if c.World.inChannel(c.T, userID(name), c.Channel) {
 			c.ExpectMessage(name, cmp.Or(Lane(strings.TrimSpace(where)), LaneChannel), how, want)
 		}
+	}
+}
+
+// expectEarlierMessage takes the words of its step.
+func (c *Conversation) expectEarlierMessage(words []string) {
+	hasMessage := func() bool { return c.Person(words[1]).HasMessage(words[2]) }
+	if !clustertest.Poll(c.T.Context(), programtest.WaitTimeout, hasMessage) {
+		c.T.Errorf("%s\nno message has that text", c.Line)
 	}
 }
 

@@ -4,7 +4,9 @@ import (
 	"bufio"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -202,6 +204,17 @@ func (l *Listener) handleEvent(event, data string) {
 	}
 }
 
+// undoneCardPattern matches the card of an undone migration. It changes in no fixed order with that of the undo.
+var undoneCardPattern = regexp.MustCompile(`(undid|returned the values from before) .* on .* with request #`)
+
+// HasMessage reports whether a message has the wanted text now.
+func (l *Listener) HasMessage(want string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	matches := func(h PageEvent) bool { return MatchesPattern(h.ShownText(), want) }
+	return slices.ContainsFunc(slices.Collect(maps.Values(l.last)), matches)
+}
+
 func (l *Listener) storeEvent(h PageEvent) {
 	l.world.Transcript.Add(formatScreen(h))
 
@@ -222,6 +235,9 @@ func (l *Listener) storeEvent(h PageEvent) {
 		l.seen = append(l.seen, h.Message.TS)
 		// The card was updated without a change.
 		if known && h.event == "changed" && h.lane() != LanePrivate && before.ShownText() == h.ShownText() {
+			return
+		}
+		if h.event == "changed" && undoneCardPattern.MatchString(h.ShownText()) {
 			return
 		}
 	}
