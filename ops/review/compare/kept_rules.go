@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops/review/access"
 	"github.com/dbbot/dbbot/ops/review/lint"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/sql/effects"
 	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
@@ -54,44 +55,24 @@ func newKeptRuleFinding(t table, kind, keptName, absentName string) lint.Finding
 type emptyDrops struct{ constraint, policy string }
 
 func findEmptyDrops(migration []script.Statement, t table) (drops emptyDrops) {
-	constraints := ops.Map(t.Constraints, func(c catalog.Constraint) string { return c.Name })
-	policies := ops.Map(t.Policies, func(p catalog.Policy) string { return p.Name })
+	names := map[pg.ObjectType][]string{
+		effects.Constraint: ops.Map(t.Constraints, func(c catalog.Constraint) string { return c.Name }),
+		effects.Policy:     ops.Map(t.Policies, func(p catalog.Policy) string { return p.Name }),
+	}
 
-	for _, statement := range migration {
-		for _, s := range statement.ExecutedStatements() {
-			if t.Key.isNamedBy(s.Node.GetAlterTableStmt().GetRelation()) {
-				for _, c := range sqltree.AlterCommands(s.Node) {
-					isDrop := c.GetSubtype() == pg.AlterTableType_AT_DropConstraint
-					if isDrop && !slices.Contains(constraints, c.GetName()) {
-						drops.constraint = c.GetName()
-					}
-					constraints = append(constraints, c.GetDef().GetConstraint().GetConname())
-				}
-			}
-
-			if name := t.findDroppedPolicy(s.Node); name != "" && !slices.Contains(policies, name) {
-				drops.policy = name
-			}
-			if created := s.Node.GetCreatePolicyStmt(); t.Key.isNamedBy(created.GetTable()) {
-				policies = append(policies, created.GetPolicyName())
-			}
+	for _, e := range effects.NewReader(nil).ReadFile("", script.Script{Statements: migration}) {
+		switch {
+		case !t.Key.isNamedBy(e.Table):
+		case e.Is(effects.Create):
+			names[e.Object] = append(names[e.Object], e.Name)
+		case !e.Is(effects.Drop) || slices.Contains(names[e.Object], e.Name):
+		case e.Object == effects.Constraint:
+			drops.constraint = e.Name
+		case e.Object == effects.Policy:
+			drops.policy = e.Name
 		}
 	}
 	return drops
-}
-
-// findDroppedPolicy returns "" unless the statement drops a policy of the table.
-func (t table) findDroppedPolicy(n *pg.Node) string {
-	drop := n.GetDropStmt()
-	if drop.GetRemoveType() != pg.ObjectType_OBJECT_POLICY {
-		return ""
-	}
-
-	relation, name := sqltree.SplitObjectOfTable(drop.GetObjects()[0])
-	if !t.Key.isNamedBy(relation) {
-		return ""
-	}
-	return name
 }
 
 // listKeptConstraints returns the old constraints that a new one seems to replace.

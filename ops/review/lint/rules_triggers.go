@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops/review/access"
 	"github.com/dbbot/dbbot/ops/review/lint/locking"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/sql/effects"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
@@ -32,7 +33,7 @@ func checkFiredTriggers(s *judgedStatement) {
 	for _, name := range names {
 		s.plan.firedTriggers = append(s.plan.firedTriggers, firedTrigger{name, key, len(s.plan.statements)})
 	}
-	if effects := s.file.Rehearsal.Effects; len(names) == 0 || effects != nil && !effects.LacksOverwrites {
+	if seen := s.file.Rehearsal.Effects; len(names) == 0 || (seen != nil && !seen.LacksOverwrites) {
 		return
 	}
 
@@ -55,25 +56,26 @@ func checkFiredTriggers(s *judgedStatement) {
 // listFiredTriggers omits those that earlier statements have dropped or disabled.
 func (j *judgedStatement) listFiredTriggers(key string) (names []string) {
 	for _, trigger := range j.schema.Tables[key].Triggers {
-		if firesTrigger(j.Node, trigger) && !j.hasTurnedOff(key, trigger.Name) {
+		if j.firesTrigger(key, trigger) && !j.hasTurnedOff(key, trigger.Name) {
 			names = append(names, trigger.Name)
 		}
 	}
 	return names
 }
 
-func firesTrigger(n *pg.Node, trigger catalog.ActiveTrigger) bool {
-	switch {
-	case n.GetUpdateStmt() != nil:
-		isAssigned := func(column string) bool { return slices.Contains(assignedColumns(n), column) }
-		hasColumn := len(trigger.Columns) == 0 || slices.ContainsFunc(trigger.Columns, isAssigned)
-		return hasColumn && slices.Contains(trigger.Events, "UPDATE")
-	case n.GetDeleteStmt() != nil:
-		return slices.Contains(trigger.Events, "DELETE")
-	case n.GetInsertStmt() != nil:
-		return slices.Contains(trigger.Events, "INSERT")
-	}
-	return len(trigger.Events) > 0 // MERGE can do all three
+func (j *judgedStatement) firesTrigger(key string, trigger catalog.ActiveTrigger) bool {
+	return slices.ContainsFunc(effects.OfTree(j.Node), func(e effects.Effect) bool {
+		hasColumn := !e.Is(effects.Update) || len(trigger.Columns) == 0 || slices.Contains(trigger.Columns, e.Name)
+		hasEvent := slices.Contains(trigger.Events, triggerEvents[e.Action])
+		return hasColumn && hasEvent && j.schema.KeyOfRelation(e.Table) == key
+	})
+}
+
+var triggerEvents = map[effects.Action]string{
+	effects.Insert:   "INSERT",
+	effects.Update:   "UPDATE",
+	effects.Delete:   "DELETE",
+	effects.Truncate: "DELETE", // as the facts have it
 }
 
 func maySwitchTrigger(n *pg.Node) bool {

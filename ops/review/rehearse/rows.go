@@ -15,7 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/scratchdb"
 	"github.com/dbbot/dbbot/ops/review/lint"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
-	"github.com/dbbot/dbbot/ops/sql/sqltree"
+	"github.com/dbbot/dbbot/ops/sql/effects"
 )
 
 const (
@@ -193,6 +193,7 @@ func selectUsedTables(steps []lint.ParsedStep) scratchdb.TableSelection {
 
 // mayRemoveReferencedKeys reports whether PostgreSQL checks the tables that refer to the statement's table.
 func mayRemoveReferencedKeys(n *pg.Node) bool {
-	isTypeChange := func(c *pg.AlterTableCmd) bool { return c.GetSubtype() == pg.AlterTableType_AT_AlterColumnType }
-	return n.GetDeleteStmt() != nil || n.GetTruncateStmt() != nil || n.GetMergeStmt() != nil || slices.ContainsFunc(sqltree.AlterCommands(n), isTypeChange)
+	return slices.ContainsFunc(effects.OfTree(n), func(e effects.Effect) bool {
+		return e.Is(effects.Delete, effects.Truncate, effects.Retype) || n.GetMergeStmt() != nil
+	})
 }
