@@ -1,0 +1,58 @@
+package main
+
+import (
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/ops/testkit"
+)
+
+// updateReaders are the packages that may inspect the syntax tree of an UPDATE, each with its reason. To learn which
+// tables or columns a statement changes, ask ops/sql/effects instead.
+var updateReaders = map[string]string{
+	"ops/sql/effects": "says what statements do",
+	"ops/sql/script":  "classifies statements, and finds secrets in their values",
+	"ops/sql/sqltree": "returns conditions and assigned values",
+
+	"commands/migrations":      "parses the values that somebody gives for an Undo",
+	"commands/rows":            "chooses the verb for one statement",
+	"ops/migrate/apply":        "builds the query that finds locked rows",
+	"ops/postgres/explain":     "rewrites a statement for its plan",
+	"ops/query":                "refuses every write",
+	"ops/reverse":              "checks whether a file only fills new columns",
+	"ops/review/compare":       "finds the privileges that live statements need",
+	"ops/review/lint":          "builds queries from conditions and assigned values",
+	"ops/review/lint/locking":  "predicts locks from conditions",
+	"ops/review/lint/safersql": "rewrites a statement in batches",
+	"ops/review/rehearse":      "rewrites statements to probe rows",
+	"ops/tablerows":            "rewrites a statement to save its rows",
+}
+
+func TestOnlyListedPackagesInspectUpdates(t *testing.T) {
+	t.Parallel()
+	isFound := map[string]bool{}
+	for file := range importsOfAll(t) {
+		source, err := os.ReadFile(filepath.Join(programtest.Root, file))
+		testkit.FailOnError(t, err)
+		if strings.HasSuffix(file, "_test.go") || !strings.Contains(string(source), "UpdateStmt") {
+			continue
+		}
+
+		folder := filepath.ToSlash(filepath.Dir(file))
+		isFound[folder] = true
+		if updateReaders[folder] == "" {
+			t.Errorf("%s inspects UpdateStmt: ask ops/sql/effects what a statement changes", file)
+		}
+	}
+
+	for _, folder := range slices.Sorted(maps.Keys(updateReaders)) {
+		if !isFound[folder] {
+			t.Errorf("%s no longer inspects UpdateStmt: remove it from updateReaders", folder)
+		}
+	}
+}
