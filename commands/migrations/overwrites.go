@@ -18,7 +18,7 @@ func (m migrationPreview) overwriteParagraph() *answer.Section {
 	if !m.mayOverwrite || m.hasProvedReverse() {
 		return nil
 	}
-	text := answer.PlainText("This may change or remove values, and dbbot takes no backup first.")
+	text := answer.PlainText(m.describePossibleOverwrites() + ", and dbbot takes no backup first.")
 	return answer.Paragraph(ops.NoSeverity, text)
 }
 
@@ -27,7 +27,23 @@ func (m migrationPreview) describeOverwrites() string {
 	if !m.mayOverwrite || m.Harms.NeedsBackup() {
 		return ""
 	}
-	return "This may change or remove values. "
+	return m.describePossibleOverwrites() + ". "
+}
+
+// describePossibleOverwrites returns a sentence without its end.
+func (m migrationPreview) describePossibleOverwrites() string {
+	var columns []string
+	for _, work := range slices.Concat(m.WorkByStep...) {
+		if work.MayOverwrite {
+			columns = append(columns, work.OverwrittenColumns...)
+		}
+	}
+	if len(columns) == 0 {
+		return "This may change or remove values"
+	}
+
+	slices.Sort(columns)
+	return "This may change or remove values, such as those of " + answer.JoinNames(slices.Compact(columns))
 }
 
 // listOverwrittenColumns returns the columns in which a migration may have replaced values, if its own down file undoes

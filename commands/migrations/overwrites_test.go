@@ -14,8 +14,8 @@ import (
 
 func TestFileThatOverwritesValuesGetsBackupAndKeepsItsColour(t *testing.T) {
 	const overwrite = "UPDATE orders SET total = 0 WHERE id = 7;"
-	const backupFirst = "This may change or remove values. dbbot first takes a backup."
-	const noBackup = "This may change or remove values, and dbbot takes no backup first."
+	const backupFirst = "This may change or remove values, such as those of orders.total. dbbot first takes a backup."
+	const noBackup = "This may change or remove values, such as those of orders.total, and dbbot takes no backup first."
 	old := backupOfAge(999 * time.Hour)
 	unreadable := &ops.Error{Message: "It hangs."}
 

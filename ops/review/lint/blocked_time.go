@@ -27,6 +27,8 @@ type StatementWork struct {
 	HasUncheckedRows bool // it casts or writes, and neither a count nor a rehearsal has shown that the rows allow it
 	MayOverwrite     bool // nothing proves that it keeps all values from before the plan
 
+	OverwrittenColumns []string // such as "orders.total". MayOverwrite can have other causes too
+
 	blockedTable string // one that has rows or users; empty if the statement blocks none
 }
 

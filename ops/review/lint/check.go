@@ -144,11 +144,14 @@ func (j judgedStatement) checkStatement(index int, statement script.Statement) (
 	}
 
 	mayOverwrite := false
+	var overwritten []string
 	for _, executed := range statement.ExecutedStatements() {
 		executed.Node = j.schema.QualifyNames(executed.Node)
 		judged := j
 		judged.index, judged.Statement = index, executed
-		mayOverwrite = judged.mayOverwriteValues() || mayOverwrite
+		lacksProof, columns := judged.mayOverwriteValues()
+		mayOverwrite = mayOverwrite || lacksProof
+		overwritten = append(overwritten, columns...)
 		judged.locks = j.file.TracedOrExpectedLocks(index, executed, j.schema.Facts)
 		for n, l := range judged.locks {
 			judged.locks[n].New = l.New || j.schema.IsCreated(l.Relation) // nobody waits for a relation that the plan creates
@@ -182,6 +185,7 @@ func (j judgedStatement) checkStatement(index int, statement script.Statement) (
 		j.plan.recordInputRules(executed.Node)
 	}
 	work.MayOverwrite = (j.mayOverwriteInText(statement) || mayOverwrite) && !isAlreadyApplied
+	work.OverwrittenColumns = overwritten
 	return findings, work
 }
 

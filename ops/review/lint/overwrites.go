@@ -16,6 +16,7 @@ type overwriteSearch struct {
 	*judgedStatement
 	readFunctions map[string]bool
 	mayOverwrite  bool
+	columns       []string // see StatementWork.OverwrittenColumns
 }
 
 // overwriteHistory is what the statements so far mean for the proofs of later ones.
@@ -29,7 +30,7 @@ type overwriteHistory struct {
 }
 
 // mayOverwriteValues expects the schema before the statement.
-func (j *judgedStatement) mayOverwriteValues() bool {
+func (j *judgedStatement) mayOverwriteValues() (_ bool, columns []string) {
 	search := overwriteSearch{judgedStatement: j, readFunctions: map[string]bool{}}
 	switch {
 	case j.Node.GetDoStmt() != nil: // see mayOverwriteInText
@@ -39,7 +40,7 @@ func (j *judgedStatement) mayOverwriteValues() bool {
 	default:
 		search.readSchemaChange()
 	}
-	return search.mayOverwrite
+	return search.mayOverwrite, search.columns
 }
 
 // mayOverwriteInText is for the parts of a statement that neither its tree nor its executed statements have.
@@ -51,6 +52,14 @@ func (j *judgedStatement) mayOverwriteInText(s script.Statement) bool {
 
 func (o *overwriteSearch) requireProof(isProved bool) { o.mayOverwrite = o.mayOverwrite || !isProved }
 
+// requireProofFor notes the column that lacks the proof, if the effect has one.
+func (o *overwriteSearch) requireProofFor(e effects.Effect, isProved bool) {
+	o.requireProof(isProved)
+	if !isProved && e.Object == effects.Column {
+		o.columns = append(o.columns, schema.DisplayName(o.schema.KeyOfRelation(e.Table))+"."+e.Name)
+	}
+}
+
 func (o *overwriteSearch) readEffects(found []effects.Effect) {
 	for _, e := range found {
 		key := o.schema.KeyOfRelation(e.Table)
@@ -61,14 +70,10 @@ func (o *overwriteSearch) readEffects(found []effects.Effect) {
 		case e.Is(effects.Read), e.Is(effects.Create) && e.IsFromQuery:
 		case e.Is(effects.Unknown), e.IsInCode: // the facts may lack the tables that code names
 			o.mayOverwrite = true
-		case e.Is(effects.Insert):
-			o.readWrite(key, "INSERT", "")
-		case e.Is(effects.Update):
-			o.readWrite(key, "UPDATE", e.Name)
-			o.requireProof(e.KeepsValues || o.isNewColumn(key, e.Name))
-		case e.Is(effects.Delete, effects.Truncate):
-			o.readWrite(key, "DELETE", "")
-			o.requireProof(o.isNewTable(key) && !e.Cascades)
+		case e.WritesRows():
+			o.readWrite(key, triggerEvents[e.Action], e.Name)
+			keepsValues := e.Is(effects.Insert) || e.KeepsValues || o.isNewColumn(key, e.Name)
+			o.requireProofFor(e, keepsValues && !e.Cascades)
 		}
 		o.requireProof(!e.IsInCode || !o.plan.hasWritingExpressions)
 	}

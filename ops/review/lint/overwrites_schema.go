@@ -47,11 +47,13 @@ func (o *overwriteSearch) readSchemaChange() {
 	case *pg.Node_TruncateStmt:
 		o.readEffects(effects.OfTree(o.Node))
 	case *pg.Node_DropStmt:
-		o.readDrop(n.DropStmt)
+		for _, e := range effects.OfTree(o.Node) {
+			o.readDrop(e)
+		}
 	case *pg.Node_AlterTableStmt:
 		o.requireProof(!o.callsWritingFunction())
-		for _, c := range sqltree.AlterCommands(o.Node) {
-			o.readAlterCommand(o.alteredTable(), c)
+		for _, e := range effects.OfTree(o.Node) {
+			o.requireProofFor(e, o.keepsValuesOfTable(e))
 		}
 	default:
 		o.plan.hasWritingExpressions = o.callsWritingFunction() || o.plan.hasWritingExpressions
@@ -68,18 +70,15 @@ func (o *overwriteSearch) callsWritingFunction() bool {
 	return search.mayOverwrite
 }
 
-func (o *overwriteSearch) readDrop(drop *pg.DropStmt) {
-	switch drop.GetRemoveType() {
-	case pg.ObjectType_OBJECT_POLICY, pg.ObjectType_OBJECT_TRIGGER, pg.ObjectType_OBJECT_INDEX:
+func (o *overwriteSearch) readDrop(drop effects.Effect) {
+	switch key := o.schema.KeyOfRelation(drop.Table); drop.Object {
+	case effects.Policy, effects.Trigger, effects.Index:
 	case pg.ObjectType_OBJECT_EXTENSION: // it may have tables
 		o.mayOverwrite = true
-	case pg.ObjectType_OBJECT_TABLE:
-		for _, object := range drop.GetObjects() {
-			key := o.schema.KeyOfNode(object)
-			o.requireProof(o.isNewTable(key) || (o.schema.IsNewRelation(key) && !o.schema.IsCreated(key)))
-		}
+	case effects.Table:
+		o.requireProof(o.isNewTable(key) || (o.schema.IsNewRelation(key) && !o.schema.IsCreated(key)))
 	default:
-		o.requireProof(drop.GetBehavior() != pg.DropBehavior_DROP_CASCADE || o.hasCascadedHarmlessly())
+		o.requireProof(!drop.Cascades || o.hasCascadedHarmlessly())
 	}
 }
 
@@ -91,23 +90,25 @@ func (o *overwriteSearch) hasCascadedHarmlessly() bool {
 	return o.wasTried() && o.wasCompared() && !slices.ContainsFunc(o.file.Rehearsal.Comparison.UnnamedDrops, hasValues)
 }
 
-func (o *overwriteSearch) readAlterCommand(key string, c *pg.AlterTableCmd) {
+// keepsValuesOfTable judges one effect of an ALTER TABLE.
+func (o *overwriteSearch) keepsValuesOfTable(e effects.Effect) bool {
+	key := o.schema.KeyOfRelation(e.Table)
 	table, isKnown := o.schema.Tables[key]
-	column, exists := table.Column(c.GetName())
-	hasNoOldValues := o.isNewColumn(key, c.GetName())
-
-	switch c.GetSubtype() {
-	case pg.AlterTableType_AT_DropColumn:
-		o.requireProof(hasNoOldValues || (isKnown && !exists && c.GetMissingOk()))
-	case pg.AlterTableType_AT_SetExpression:
-		o.requireProof(hasNoOldValues)
-	case pg.AlterTableType_AT_AlterColumnType:
-		o.requireProof(hasNoOldValues || (exists && o.onlyWidens(column, c.GetDef().GetColumnDef())))
-	case pg.AlterTableType_AT_AddInherit: // later writes to the parent reach its rows
-		o.requireProof(o.isNewTable(key))
-	case pg.AlterTableType_AT_AttachPartition:
-		o.requireProof(o.isNewTable(o.schema.KeyOfRelation(c.GetDef().GetPartitionCmd().GetName())))
+	column, exists := table.Column(e.Name)
+	hasNoOldValues := o.isNewColumn(key, e.Name)
+	switch {
+	case e.Is(effects.Drop) && e.Object == effects.Column:
+		return hasNoOldValues || (isKnown && !exists && e.IsOptional)
+	case e.Is(effects.Update):
+		return hasNoOldValues
+	case e.Is(effects.Retype):
+		return hasNoOldValues || (exists && o.onlyWidens(column, e.Node.GetColumnDef()))
+	case e.Command.GetSubtype() == pg.AlterTableType_AT_AddInherit: // later writes to the parent reach its rows
+		return o.isNewTable(key)
+	case e.Command.GetSubtype() == pg.AlterTableType_AT_AttachPartition:
+		return o.isNewTable(o.schema.KeyOfRelation(e.Node.GetPartitionCmd().GetName()))
 	}
+	return true
 }
 
 // recordIndirectWrites notes the triggers, rules, views and foreign keys by which a later write causes other ones.
