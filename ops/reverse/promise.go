@@ -3,6 +3,7 @@ package reverse
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgerrcode"
@@ -89,11 +90,14 @@ func (r *Recorder) checkResult(after Reading) error {
 		return err
 	}
 
-	historySchemaKey := "SCHEMA " + sqltree.QuoteIdentifier(r.history.Schema) // the first file of a database creates it
+	// The first file of a database also creates the tool's table, with its schema and its sequence.
+	schema := sqltree.QuoteIdentifier(r.history.Schema)
+	sequence := sqltree.QuoteIdentifier(r.history.Name + "_id_seq")
+	historyKeys := []string{"SCHEMA " + schema, "SEQUENCE " + schema + "." + sequence}
 	for _, key := range listChangedKeys(r.before, after) {
 		_, isExpected := r.After[key]
 		isUnread := r.before.isSkipped(after, key) || after.isSkipped(r.before, key)
-		if !isExpected && !isUnread && key != historySchemaKey {
+		if !isExpected && !isUnread && !slices.Contains(historyKeys, key) {
 			return explainDifference(key)
 		}
 	}

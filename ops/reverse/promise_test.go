@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"net/url"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/reverse"
 	"github.com/dbbot/dbbot/ops/testkit"
@@ -152,5 +155,19 @@ func TestRequiredColumnsReturnAfterAnOldRename(t *testing.T) {
 		s.migrate(sql)
 		s.undo(nil)
 		s.expectTwin()
+	}
+}
+
+func TestFirstFileHasItsUndoAlthoughItCreatesTheHistory(t *testing.T) {
+	t.Parallel()
+	testkit.SkipIfShort(t)
+	s := newShop(t, "")
+	s.folder.Tool = migrate.Goose
+	s.startService(s.url)
+	const sql = "-- +goose Up\nCREATE TABLE carts (id int);\n-- +goose Down\nDROP TABLE carts;\n"
+	testkit.FailOnError(t, os.WriteFile(filepath.Join(s.folder.Dir, "1_carts.sql"), []byte(sql), 0o600))
+
+	if err := s.applyPromised(s.rehearse(), nil); err != nil {
+		t.Errorf("error = %v, want the file with its undo", err)
 	}
 }
