@@ -12,7 +12,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [test, race, releases, lint, long, stories, evidence, outages, tools, versions, older, package]
+        stage: [test, race, releases, lint, long, stories, evidence, outages, tools, versions, package]
     runs-on: ubuntu-24.04
     timeout-minutes: ${{ github.event_name == 'schedule' && 180 || 60 }}
     container:

@@ -59,25 +59,35 @@ type installation struct {
 	slack       *workspace.Server
 }
 
-func newInstallation(t *testing.T) *installation {
+func newEmptyInstallation(t *testing.T) *installation {
 	t.Helper()
-	url := clustertest.NewDatabase(t)
-	clustertest.Exec(t, url,
-		"CREATE TABLE orders (id int PRIMARY KEY, total numeric, weight float8, twice int GENERATED ALWAYS AS (id * 2) STORED)",
-		"INSERT INTO orders SELECT n, n / 7.0, n / 7.0 FROM generate_series(1, 1000) n",
-		"ANALYZE")
-
-	i := &installation{t: t, dir: t.TempDir(), databaseURL: url, httpAddress: fmt.Sprintf("127.0.0.1:%d", clustertest.FreePort(t))}
-	i.stateURL = clustertest.NewDatabase(t)
+	i := &installation{
+		t:           t,
+		dir:         t.TempDir(),
+		databaseURL: clustertest.NewDatabase(t),
+		stateURL:    clustertest.NewDatabase(t),
+		httpAddress: fmt.Sprintf("127.0.0.1:%d", clustertest.FreePort(t)),
+	}
 	i.store = "file://" + filepath.Join(i.dir, "store")
 	i.env = append(os.Environ(),
 		programtest.AsProgramVariable+"=yes", "CACHE_DIRECTORY="+t.TempDir(),
-		"DBBOT_AUDIT_KEY="+strings.Repeat("a1b2c3d4", 8), "DBBOT_SERVER_URL="+url)
+		"DBBOT_AUDIT_KEY="+strings.Repeat("a1b2c3d4", 8), "DBBOT_SERVER_URL="+i.databaseURL)
+	i.startWorkspace()
+	return i
+}
 
-	i.writeFile("dbbot.yml", fmt.Sprintf(configTemplate, url, i.store, i.stateURL, i.httpAddress))
+func newInstallation(t *testing.T) *installation {
+	t.Helper()
+	i := newEmptyInstallation(t)
+	clustertest.Exec(t, i.databaseURL,
+		`CREATE TABLE orders (id int PRIMARY KEY, total numeric, weight float8,
+			twice int GENERATED ALWAYS AS (id * 2) STORED)`,
+		"INSERT INTO orders SELECT n, n / 7.0, n / 7.0 FROM generate_series(1, 1000) n",
+		"ANALYZE")
+
+	i.writeFile("dbbot.yml", fmt.Sprintf(configTemplate, i.databaseURL, i.store, i.stateURL, i.httpAddress))
 	i.writeFile("migrations/1_notes.up.sql", "CREATE TABLE notes (id int PRIMARY KEY, body text);")
 	i.writeFile("migrations/1_notes.down.sql", "DROP TABLE notes;")
-	i.startWorkspace()
 	return i
 }
 

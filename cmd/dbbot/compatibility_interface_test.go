@@ -6,6 +6,7 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -22,10 +23,14 @@ type nameSet map[string]bool
 // removedNames matches the names that the upgrade page tells people to replace.
 var removedNames = regexp.MustCompile(`\[\]\.(Hash|ValueHash)$|\.lines\.(at work|found in the cache)`)
 
+// lastRelease returns the path of the released program.
 func lastRelease(t *testing.T) string {
 	t.Helper()
-	releases := listReleases(t)
-	return releases[len(releases)-1]
+	program := os.Getenv("DBBOT_LAST_RELEASE")
+	if program == "" {
+		t.Skip("the last release was not built")
+	}
+	return program
 }
 
 // expectSameNames fails if this version lacks a name of the last release. It reads the release before and after this

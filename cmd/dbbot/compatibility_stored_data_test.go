@@ -2,24 +2,12 @@ package main
 
 import (
 	"encoding/json"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
-
-// listReleases returns the paths of the released programs, the oldest first.
-func listReleases(t *testing.T) []string {
-	t.Helper()
-	releases := filepath.SplitList(os.Getenv("DBBOT_RELEASES"))
-	if len(releases) == 0 {
-		t.Skip("the releases were not built")
-	}
-	return releases
-}
 
 func TestBackupOfTheLastReleaseIsVerified(t *testing.T) {
 	t.Parallel()
@@ -48,11 +36,12 @@ func TestRequestOfTheLastReleaseRunsAndThatReleaseThenRefusesTheState(t *testing
 
 func TestOpenRequestOfTheLastReleaseRunsAtNeon(t *testing.T) {
 	t.Parallel()
-	releases, i := listReleases(t), newInstallation(t)
+	release := lastRelease(t)
+	i := newInstallation(t)
 	clustertest.Exec(t, i.databaseURL,
 		"DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET neon.timeline_id = a1', current_database()); END $$")
 
-	i.serve(releases[len(releases)-1], i.requestMigration)
+	i.serve(release, i.requestMigration)
 	i.serve(thisVersion, func() { i.approveMigration(thisVersion) })
 }
 
