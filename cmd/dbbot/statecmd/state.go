@@ -126,7 +126,17 @@ func hasActiveTables(ctx context.Context, store *statedb.Store) (exist bool) {
 	return err == nil && exist
 }
 
+// verifyCopy accepts an empty audit log, in which there is nothing to verify.
 func verifyCopy(ctx context.Context, p *terminal.Process, copied *statedb.Store, key audit.Key) error {
+	isEmpty := true
+	for range copied.ReadAuditChain(ctx, 1) { // it also yields an error if entries are missing
+		isEmpty = false
+		break
+	}
+	if isEmpty {
+		return nil
+	}
+
 	verifier := &auditVerifier{entries: copied.ReadAuditChain(ctx, 1), firstSeq: 1, key: key}
 	return verifier.verifyAndReport(p.Stdout)
 }

@@ -194,3 +194,18 @@ func TestOutageBeginsNoSecondState(t *testing.T) {
 		}
 	}
 }
+
+func TestStateMoveAcceptsAnEmptyAuditLogButNoEmptiedOne(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	unused := newWithPrivateServer(t)
+	_, store := unused.openState(t)
+	store.Close()
+	unused.vars["DBBOT_SERVER_URL"] = clustertest.NewDatabase(t)
+	unused.expectRun(t, 0, "dbbot's own tables are moved", "state", "move")
+
+	emptied := newInFirstDatabase(t)
+	emptied.tamperWithAudit(t, "DELETE FROM dbbot.audit")
+	emptied.vars["DBBOT_SERVER_URL"] = clustertest.NewDatabase(t)
+	emptied.expectRun(t, 1, "TAMPERED", "state", "move")
+}
