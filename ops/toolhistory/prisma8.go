@@ -15,7 +15,7 @@ const Prisma8TablesSQL = `SELECT c.oid, nspname, relname
   FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace
   WHERE relkind IN ('r', 'p', 'v') AND nspname !~ '^pg_' AND CASE
     WHEN nspname IN (` + Prisma8SchemaNamesSQL + `)
-      THEN relname NOT IN ('` + PrismaTableName + `', '` + OlderRecordTable + `')
+      THEN relname NOT IN ('` + PrismaTableName + `', '` + FallbackTable + `')
     WHEN nspname = 'prisma' AND relname IN ('config', 'contract') THEN (
       SELECT count(*) = 2 FROM pg_catalog.pg_class s JOIN pg_catalog.pg_attribute ON attrelid = s.oid
       WHERE s.relnamespace = n.oid AND s.relname = 'signatures' AND attname IN ('space', 'core_hash'))

@@ -35,8 +35,8 @@ const (
 	PrismaTableName = "_prisma_migrations"
 	SupabaseSchema  = "supabase_migrations"
 
-	// OlderRecordTable is the record of older versions of dbbot, beside the tool's history.
-	OlderRecordTable = "dbbot_migrations"
+	// FallbackTable is dbbot's record beside the tool's history, if the role cannot create a schema.
+	FallbackTable = "dbbot_migrations"
 
 	defaultSchema = "public"
 )
@@ -80,7 +80,7 @@ func IsHistorySQL(schemaSQL, nameSQL string) string {
 // is asked, so a configured table without a schema is expected in the default schema.
 func IsHistory(schema, name string, configured TableName) bool {
 	isConfigured := name == configured.Name && schema == cmp.Or(configured.Schema, defaultSchema)
-	return isConfigured || name == OlderRecordTable || slices.Contains(defaultHistoryNames, name)
+	return isConfigured || name == FallbackTable || slices.Contains(defaultHistoryNames, name)
 }
 
 // HistoryStatementPattern returns a regular expression with which PostgreSQL finds statements on history tables.

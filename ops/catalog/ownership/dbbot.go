@@ -14,15 +14,15 @@ const (
 	UndoTablePrefix = "kept_"            // of the tables in RecordSchema that keep old rows for a week
 )
 
-// OlderRecordTable is the record of older versions, beside the tool's history.
-const OlderRecordTable = toolhistory.OlderRecordTable
+// FallbackTable is dbbot's record if it cannot create its schema.
+const FallbackTable = toolhistory.FallbackTable
 
 // UndoTablesPattern is the pattern with which pg_dump omits the tables with old rows.
 const UndoTablesPattern = RecordSchema + "." + UndoTablePrefix + "*"
 
 // IsRecordOfDbbot reports whether dbbot records in the table what it has run.
 func IsRecordOfDbbot(schema, name string) bool {
-	return schema == RecordSchema || name == OlderRecordTable
+	return schema == RecordSchema || name == FallbackTable
 }
 
 // IsOnlyInOlderBackups is true for dbbot's tables with old rows, and for those of its former queue.

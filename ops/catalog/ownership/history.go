@@ -16,7 +16,7 @@ func RecordsSQL(configured toolhistory.TableName) string {
   UNION ALL SELECT own.oid
   FROM pg_catalog.pg_class own JOIN pg_catalog.pg_namespace home ON home.oid = own.relnamespace
   WHERE home.nspname IN ('` + StateSchema + `', ` + HistorySchemaNamesSQL + `)
-    OR own.relname = '` + OlderRecordTable + `'
+    OR own.relname = '` + FallbackTable + `'
     OR (` + isServiceHistorySQL + ` AND own.relowner IN (` + ProviderRolesSQL + `))`
 }
 

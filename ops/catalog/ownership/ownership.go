@@ -49,7 +49,7 @@ const RelationsSQL = `SELECT own.oid FROM pg_catalog.pg_class own JOIN pg_catalo
 // isApplicationRelationSQL is a condition for a relation with the alias own, and its schema with the alias home.
 const isApplicationRelationSQL = isApplicationHomeSQL + `
     AND (home.nspname = '` + defaultSchema + `' OR own.relowner NOT IN (` + ProviderRolesSQL + `))
-    AND own.relname <> '` + OlderRecordTable + `' AND NOT EXISTS (SELECT FROM pg_catalog.pg_depend
+    AND own.relname <> '` + FallbackTable + `' AND NOT EXISTS (SELECT FROM pg_catalog.pg_depend
       WHERE classid = 'pg_catalog.pg_class'::pg_catalog.regclass AND objid = own.oid AND deptype = 'e')`
 
 // FunctionsSQL selects the application's functions, and those of extensions beside them. Older projects at Supabase gave

@@ -135,7 +135,7 @@ func (c *Conn) queueTableSearch(batch *pgx.Batch, existing *existingTables) {
 		QueryRow(connect.ScanInto(&existing.hasToolTable, &existing.toolTableComplete,
 			&rights.readOnlySource, &rights.hasSchema, &rights.canCreate, &rights.missingOnTable))
 
-	older := tableName{c.toolTable.schema, olderStepsTable}
+	older := tableName{c.toolTable.schema, fallbackTable}
 	batch.Queue(recordTablesSQL, recordedStepsTable.schema, older.sql()).QueryRow(func(row pgx.Row) error {
 		t := &existing.recordTables
 		err := row.Scan(&t.hasSchema, &t.hasTable, &t.isReadable, &t.isUsable,

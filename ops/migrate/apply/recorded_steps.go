@@ -98,21 +98,21 @@ func (c *Conn) queueUnfinishedMarkRemoval(b *pgx.Batch, m migrate.Migration) {
 }
 
 // recordedStepsTable has dbbot's own record of each step. It is in a schema of its own, so that no tool takes it for a
-// part of the application. If the role may not create a schema, the record is in olderStepsTable, in the schema of the
+// part of the application. If the role may not create a schema, the record is in fallbackTable, in the schema of the
 // tool's table, where earlier versions of dbbot always had it.
 var recordedStepsTable = tableName{ownership.RecordSchema, history.StepsTable}
 
-const olderStepsTable = history.OlderStepsTable
+const fallbackTable = history.FallbackTable
 
 // recordTables says which tables with dbbot's record exist, and what the role may do with them.
 type recordTables struct {
 	hasSchema, hasTable bool
 	isReadable          bool
 	isUsable            bool // the role may write the table, or create it
-	hasOlderTable       bool // olderStepsTable exists and has not been moved yet
+	hasOlderTable       bool // fallbackTable exists and has not been moved yet
 	hasOlderView        bool // a view with the name of the moved table exists
-	olderIsComplete     bool // olderStepsTable has the columns mark and objects
-	olderHasAlias       bool // olderStepsTable has the columns alias and history
+	olderIsComplete     bool // fallbackTable has the columns mark and objects
+	olderHasAlias       bool // fallbackTable has the columns alias and history
 }
 
 func (r recordTables) hasRecordedSteps() bool { return r.isReadable || r.hasOlderTable }
@@ -130,7 +130,7 @@ var recordTablesSQL = `WITH own AS MATERIALIZED (SELECT to_regnamespace($1)::oid
 	EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass($2) AND attname = 'history') FROM own`
 
 func (c *Conn) chooseRecordTable(t recordTables) {
-	older := tableName{c.toolTable.schema, olderStepsTable}
+	older := tableName{c.toolTable.schema, fallbackTable}
 	switch {
 	case t.hasOlderTable:
 		c.recordTable, c.recordHasAlias = older, t.olderHasAlias
@@ -154,7 +154,8 @@ func (c *Conn) misplacedRecordNote(t recordTables) string {
 	case t.hasSchema:
 		right = "USAGE, CREATE ON SCHEMA " + connect.QuoteIdent(recordedStepsTable.schema)
 	}
-	return "dbbot records its migrations in " + ops.PrintableName(tableName{c.toolTable.schema, olderStepsTable}.String()) +
+	table := tableName{c.toolTable.schema, fallbackTable}
+	return "dbbot records its migrations in " + ops.PrintableName(table.String()) +
 		", which Prisma reports as drift. migrate dev may then offer to reset the database. " +
 		"To let dbbot use its own schema: GRANT " + right + " TO " + connect.QuoteIdent(c.server.Role) + ";"
 }
@@ -184,7 +185,8 @@ func (c *Conn) recordedStepsSQL(t recordTables) string {
 		if t.olderIsComplete {
 			newerColumns = ", mark, objects"
 		}
-		queries = append(queries, "SELECT "+recordedStepColumns+newerColumns+" FROM "+tableName{c.toolTable.schema, olderStepsTable}.sql())
+		table := tableName{c.toolTable.schema, fallbackTable}
+		queries = append(queries, "SELECT "+recordedStepColumns+newerColumns+" FROM "+table.sql())
 	}
 	return "(" + strings.Join(queries, " UNION ALL ") + ")"
 }
@@ -233,7 +235,7 @@ const moveLockTimeout = 500 * time.Millisecond
 // moveRecordedStepsToOwnSchema moves the older record into dbbot's own schema, or drops the view that versions up to
 // 0.19 left in its place. The run does not depend on this: if it fails, the next run tries again.
 func (r *run) moveRecordedStepsToOwnSchema(ctx context.Context) error {
-	older := tableName{r.toolTable.schema, olderStepsTable}.sql()
+	older := tableName{r.toolTable.schema, fallbackTable}.sql()
 	var sql string
 	switch {
 	case r.existing.hasOlderTable && r.existing.isUsable:

@@ -24,7 +24,7 @@ const olderStepSQL = `INSERT INTO dbbot_migrations (request, asked, step, name, 
 	VALUES (7, '2026-01-01', 0, '0001_orders', 'd3e1af523611306e70d30518abb882b14c0385af150202932859f4ebf04370c7', false, '', '1', 2, 2, false, '2026-01-01', '2026-01-01 00:00:01')`
 
 // The older record is readable, and the next run moves it. A later run drops the view of earlier versions.
-func TestMigrationRunMovesStepsFromOlderRecordTable(t *testing.T) {
+func TestMigrationRunMovesStepsFromFallbackTable(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
 	for name, table := range olderRecords {

@@ -19,12 +19,12 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
-// The tables of dbbot's own record. They are in ownership.RecordSchema, except OlderStepsTable, which is in the
+// The tables of dbbot's own record. They are in ownership.RecordSchema, except FallbackTable, which is in the
 // schema of the tool's table.
 const (
-	StepsTable      = "steps"
-	AcceptedTable   = "accepted"
-	OlderStepsTable = ownership.OlderRecordTable
+	StepsTable    = "steps"
+	AcceptedTable = "accepted"
+	FallbackTable = ownership.FallbackTable
 )
 
 // Source says where a migration history is, and how much of it to read.

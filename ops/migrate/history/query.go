@@ -69,7 +69,7 @@ func (s Source) locationSQL(expectedSchemaSQL string) string {
 	locatedSQL := findSQL(
 		search{"own", s.table().Name, tool, "nspname = (TABLE expected)"},
 		search{"steps", StepsTable, steps, inDbbotSchemaSQL},
-		search{"older steps", OlderStepsTable, steps, "relkind = 'r'"}, // a view remains after a move
+		search{"older steps", FallbackTable, steps, "relkind = 'r'"}, // a view remains after a move
 		search{"accepted", AcceptedTable, acceptedFormat, inDbbotSchemaSQL},
 	)
 
@@ -134,7 +134,7 @@ func (s Source) answerSQL() string {
 		'Accepted', ` + readAll(acceptedFormat, "SELECT * FROM located WHERE label = 'accepted'") + `,
 		'MayCreate', has_schema_privilege(` + chosenSchemaSQL + `, 'CREATE'),
 		'HasApplicationTables', EXISTS (SELECT FROM pg_class WHERE relnamespace = ` + chosenSchemaSQL + `
-			AND relkind = 'r' AND relname <> ALL (` + namesSQL(name, OlderStepsTable) + `)
+			AND relkind = 'r' AND relname <> ALL (` + namesSQL(name, FallbackTable) + `)
 			AND lower(relname) <> ALL (` + namesSQL(extensionTables...) + `)),
 		'Prisma8', ` + s.prisma8AnswerSQL() + `,
 		'HasMigrationSession', EXISTS (SELECT FROM pg_stat_activity

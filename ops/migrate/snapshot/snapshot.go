@@ -40,7 +40,7 @@ var ownershipReplacer = strings.NewReplacer(
 	"{provider roles}", ownership.ProviderRolesSQL, "{service functions}", ownership.ServiceFunctionsSQL,
 	"{untracked schemas}", ops.QuoteLiteral(ownership.LogSchema)+", "+toolhistory.Prisma8SchemaNamesSQL,
 	"{history schemas}", ownership.HistorySchemaNamesSQL,
-	"{older record}", ops.QuoteLiteral(ownership.OlderRecordTable),
+	"{older record}", ops.QuoteLiteral(ownership.FallbackTable),
 )
 
 func buildSchemaSQL(omittedHistoriesSQL string) string {
