@@ -126,15 +126,12 @@ func hasActiveTables(ctx context.Context, store *statedb.Store) (exist bool) {
 	return err == nil && exist
 }
 
-// verifyCopy accepts an empty audit log, in which there is nothing to verify.
+// verifyCopy accepts an audit log that has never had an entry.
 func verifyCopy(ctx context.Context, p *terminal.Process, copied *statedb.Store, key audit.Key) error {
-	isEmpty := true
-	for range copied.ReadAuditChain(ctx, 1) { // it also yields an error if entries are missing
-		isEmpty = false
-		break
-	}
-	if isEmpty {
-		return nil
+	const unusedSQL = "SELECT seq = 0 AND NOT EXISTS (SELECT FROM dbbot.audit) FROM dbbot.audit_head"
+	var isUnused bool
+	if err := copied.Pool().QueryRow(ctx, unusedSQL).Scan(&isUnused); err != nil || isUnused {
+		return err
 	}
 
 	verifier := &auditVerifier{entries: copied.ReadAuditChain(ctx, 1), firstSeq: 1, key: key}

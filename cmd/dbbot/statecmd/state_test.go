@@ -207,5 +207,5 @@ func TestStateMoveAcceptsAnEmptyAuditLogButNoEmptiedOne(t *testing.T) {
 	emptied := newInFirstDatabase(t)
 	emptied.tamperWithAudit(t, "DELETE FROM dbbot.audit")
 	emptied.vars["DBBOT_SERVER_URL"] = clustertest.NewDatabase(t)
-	emptied.expectRun(t, 1, "TAMPERED", "state", "move")
+	emptied.expectRun(t, 2, "There are no entries", "state", "move")
 }
