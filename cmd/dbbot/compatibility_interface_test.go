@@ -6,12 +6,14 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"net/url"
 	"os"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
@@ -100,10 +102,11 @@ func TestMCPToolsAndArgumentsOfLastReleaseRemain(t *testing.T) {
 
 // questions are all questions that a terminal answers without an application, a provider or Redis.
 var questions = []string{
-	"activity", "audit", "audit approvals", "restore 1h", "backup list", "backup schedule", "backup show", "bloat",
+	"activity", "audit", "audit approvals", "backup list", "backup schedule", "backup show", "bloat",
 	"cause deadlock detected", "check", "connections", "diagnose", "explain `SELECT * FROM orders` shop", "extensions",
 	"help", "help status", "indexes", "locks", "migrate history shop", "migrate plan shop", "migrate status shop", "ping",
-	"replication", "request 1", "requests all", "settings", "setup shop", "sizes", "slow", "status", "tables shop",
+	"replication", "request 1", "requests all", "restore 1h",
+	"settings", "setup shop", "sizes", "slow", "status", "tables shop",
 	"tables orders shop", "timeline", "trend shop", "vacuum", "watch", "whoami",
 }
 
@@ -117,7 +120,10 @@ func TestJSONKeysIDsAndMetricsOfLastReleaseRemain(t *testing.T) {
 		i.approveMigration(release)
 	})
 	i.writeFile("migrations/2_body.up.sql", "ALTER TABLE notes DROP COLUMN body; CREATE INDEX ON orders (total);")
-	expectSameNames(t, "metrics", i.readMetricNames)
+	installations := map[string]*installation{release: i, thisVersion: i.copyWithState()}
+	expectSameNames(t, "metrics", func(program string) nameSet {
+		return installations[program].readMetricNames(program)
+	})
 
 	commandLines := [][]string{
 		{"requests", "all", "--json"},
@@ -137,9 +143,25 @@ func TestJSONKeysIDsAndMetricsOfLastReleaseRemain(t *testing.T) {
 	for _, args := range commandLines {
 		expectSameNames(t, strings.Join(args, " "), func(program string) nameSet {
 			const exitUnknown = 2 // an answer may have any severity
-			return parseJSONNames(t, i.runWithExitCodeUpTo(exitUnknown, program, args...))
+			return parseJSONNames(t, installations[program].runWithExitCodeUpTo(exitUnknown, program, args...))
 		})
 	}
+}
+
+// copyWithState returns an installation with its own state, because the release refuses one that was upgraded.
+func (i *installation) copyWithState() *installation {
+	address, err := url.Parse(i.stateURL)
+	testkit.FailOnError(i.t, err)
+	name := strings.TrimPrefix(address.Path, "/")
+	clustertest.Exec(i.t, i.databaseURL, "CREATE DATABASE "+name+"_copy TEMPLATE "+name)
+	address.Path += "_copy"
+
+	second := *i
+	second.dir = i.t.TempDir()
+	second.stateURL = address.String()
+	testkit.FailOnError(i.t, os.CopyFS(second.dir, os.DirFS(i.dir)))
+	second.writeFile("dbbot.yml", strings.Replace(i.readConfig(), i.stateURL, second.stateURL, 1))
+	return &second
 }
 
 var (

@@ -28,7 +28,7 @@ func TestRequestOfTheLastReleaseRunsAndThatReleaseThenRefusesTheState(t *testing
 	i.run(thisVersion, "audit", "verify")
 	i.run(thisVersion, "audit", "verify", "--file", "export.jsonl")
 
-	output, err := i.newCommand(release, "serve").CombinedOutput()
+	output, err := i.newCommand(release, "requests", "all").CombinedOutput()
 	if err == nil || !strings.Contains(string(output), "belongs to a newer version") {
 		t.Errorf("the release ended with %v:\n%s\nwant a refusal of the state", err, output)
 	}

@@ -1,4 +1,4 @@
--- Only one version of dbbot uses these tables. Versions up to 0.19 read this number, and refuse to start.
+-- Only one version of dbbot uses these tables. Versions up to 0.19 read this number, and refuse the tables.
 UPDATE dbbot.compatible SET since = 12;
 
 -- The tables of the former queue, River.
