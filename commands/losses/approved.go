@@ -151,7 +151,7 @@ func (f folder) judgeSQL(file script.Script) (approved loss.Approved) {
 	return approved
 }
 
-// listRemovals lets unreadable code explain only the tables that it names, because a missed loss is worse than an alarm.
+// listRemovals lets unreadable code explain only the tables that it names. A missed loss is worse than an alarm.
 func listRemovals(e effects.Effect) []loss.Removal {
 	replacesObject := e.Is(effects.Drop, effects.Rename)
 	removal := loss.Removal{
@@ -169,7 +169,9 @@ func listRemovals(e effects.Effect) []loss.Removal {
 	case replacesObject && e.Object == effects.Schema:
 		return []loss.Removal{{Schema: e.Name}}
 	case e.Is(effects.Unknown) && removalWord.MatchString(e.Code):
-		return ops.Map(e.ListWords(), func(word string) loss.Removal { return loss.Removal{Table: word, IsDelete: true} })
+		return ops.Map(e.ListWords(), func(word string) loss.Removal {
+			return loss.Removal{Table: word, IsDelete: true}
+		})
 	}
 	return nil
 }

@@ -17,8 +17,8 @@ func (h Harm) isRepairedBy(e effects.Effect) bool {
 	case e.ChangesFunction():
 		return e.Is(effects.Create) && h.Table == "" && h.Name == e.Name
 	case e.Object == effects.Column:
-		isDefinition := e.Is(effects.Create, effects.SetDefault, effects.DropDefault, effects.DropNotNull, effects.Retype)
-		return isDefinition && e.TableKey() == h.Table && e.Name == h.Name
+		isDefinition := e.Is(effects.Create, effects.Retype, effects.SetDefault, effects.DropDefault)
+		return (isDefinition || e.Is(effects.DropNotNull)) && e.TableKey() == h.Table && e.Name == h.Name
 	}
 	return e.Is(effects.Create) && e.IsOfRelation() && e.TableKey() == h.Table
 }
@@ -41,7 +41,8 @@ func (h Harm) isChangedAfter(harmful Step, steps []Step) bool {
 		case e.ChangesTableRules():
 			return h.Name == "" && e.Table.GetRelname() == table
 		default:
-			return e.IsOfRelation() && e.Is(effects.Create, effects.Drop, effects.Rename) && e.Table.GetRelname() == table
+			isOfTable := e.IsOfRelation() && e.Table.GetRelname() == table
+			return isOfTable && e.Is(effects.Create, effects.Drop, effects.Rename)
 		}
 	}
 

@@ -205,7 +205,8 @@ func (t *tracker) isRepaired(change breaking.Change) bool {
 		if e.Object == effects.EnumValue && e.Is(effects.Rename) {
 			return change.Kind == breaking.Renamed && change.Table == "" && change.NewValue == ops.PrintableName(e.Name)
 		}
-		return change.Kind == breaking.Retyped && e.Is(effects.Retype) && change.Object == formatColumn(e.TableKey(), e.Name)
+		isSameColumn := change.Object == formatColumn(e.TableKey(), e.Name)
+		return change.Kind == breaking.Retyped && e.Is(effects.Retype) && isSameColumn
 	})
 }
 

@@ -33,6 +33,12 @@ func TestFindChangesListsNetEffectOfMigrations(t *testing.T) {
 		{"fills itself", []string{"ALTER TABLE orders ADD a int NOT NULL DEFAULT 1, ADD b int GENERATED ALWAYS AS IDENTITY, ADD c bigserial NOT NULL"}, ""},
 		{"as Prisma does it", []string{"ALTER TABLE orders ADD a int NOT NULL DEFAULT 1", "ALTER TABLE orders ALTER a DROP DEFAULT"}, "2 required orders.a"},
 		{"filled, then demanded", []string{"ALTER TABLE orders ADD a int; UPDATE orders SET a = 1; ALTER TABLE orders ALTER a SET NOT NULL"}, "1 required orders.a"},
+		{
+			"a table that exists hides nothing",
+			[]string{"ALTER TABLE orders DROP note", "CREATE TABLE IF NOT EXISTS orders (id int)"},
+			"1 dropped orders.note",
+		},
+		{"a helper table", []string{"DROP TABLE IF EXISTS ids; CREATE TABLE ids (id int); DROP TABLE ids"}, ""},
 		{"a type", []string{"ALTER TABLE orders ALTER total TYPE int"}, "1 retyped orders.total to int"},
 		{
 			"other things",

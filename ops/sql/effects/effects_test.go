@@ -1,6 +1,7 @@
 package effects
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -105,4 +106,17 @@ func TestFunctionsAreReadWithoutTheirTypes(t *testing.T) {
 			t.Errorf("%s: got %q, want only the deletion", function, got)
 		}
 	}
+}
+
+func FuzzFunctionShowsWriteBeforeAnyText(f *testing.F) {
+	for _, rest := range []string{"", "EXECUTE sql;", "TRUNCATE a, b;", "'not closed", "END; BEGIN"} {
+		f.Add(rest)
+	}
+	f.Fuzz(func(t *testing.T, rest string) {
+		body := ops.QuoteLiteral("BEGIN DELETE FROM a; " + rest + " END")
+		found := OfFunction("CREATE FUNCTION f() RETURNS void LANGUAGE plpgsql AS " + body)
+		if !slices.ContainsFunc(found, func(e Effect) bool { return e.Is(Delete, Unknown) }) {
+			t.Errorf("%q: got %v, want a deletion or an unknown effect", rest, ops.Map(found, formatEffect))
+		}
+	})
 }

@@ -62,7 +62,8 @@ func (t *Tracker) apply(e Effect, name, newName string) {
 	case SetDefault, DropDefault:
 		if !e.IsOptional { // DROP IDENTITY IF EXISTS leaves an ordinary default
 			h.HasDefault = e.Is(SetDefault)
-			h.IsRequired = h.IsRequired || e.Command.GetSubtype() == pg.AlterTableType_AT_DropIdentity // it was NOT NULL
+			wasIdentity := e.Command.GetSubtype() == pg.AlterTableType_AT_DropIdentity // which stays NOT NULL
+			h.IsRequired = h.IsRequired || wasIdentity
 		}
 	}
 }

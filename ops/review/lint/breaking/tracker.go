@@ -114,9 +114,14 @@ func (t *Tracker) forgetPrecaution(key string) {
 
 // otherObjectKinds are the kinds of objects that code uses by name, besides tables and views.
 var otherObjectKinds = map[pg.ObjectType]string{
-	pg.ObjectType_OBJECT_SCHEMA: "schema", pg.ObjectType_OBJECT_TYPE: "type", pg.ObjectType_OBJECT_DOMAIN: "domain",
-	pg.ObjectType_OBJECT_FUNCTION: "function", pg.ObjectType_OBJECT_ROUTINE: "function", pg.ObjectType_OBJECT_PROCEDURE: "procedure",
-	pg.ObjectType_OBJECT_SEQUENCE: "sequence", pg.ObjectType_OBJECT_EXTENSION: "extension",
+	pg.ObjectType_OBJECT_SCHEMA:    "schema",
+	pg.ObjectType_OBJECT_TYPE:      "type",
+	pg.ObjectType_OBJECT_DOMAIN:    "domain",
+	pg.ObjectType_OBJECT_FUNCTION:  "function",
+	pg.ObjectType_OBJECT_ROUTINE:   "function",
+	pg.ObjectType_OBJECT_PROCEDURE: "procedure",
+	pg.ObjectType_OBJECT_SEQUENCE:  "sequence",
+	pg.ObjectType_OBJECT_EXTENSION: "extension",
 }
 
 func (t *Tracker) trackOther(e effects.Effect) {
