@@ -97,7 +97,7 @@ func (c *catalog) findReferringRows(ctx context.Context, parent rowGroup, f fore
 func (c *catalog) readReferringKeys(ctx context.Context, rows referringRows) ([]string, error) {
 	lockSQL := ""
 	if !rows.action().refuses() {
-		lockSQL = c.lockSQL()
+		lockSQL = c.lockSQL(rows.table, rows.changedColumns())
 	}
 
 	if c.plan != nil {
@@ -140,12 +140,16 @@ func (c *catalog) readKeysOfOtherRows(
 	return others, nil
 }
 
-// lockSQL returns the end of a query that finds rows t.
-func (c *catalog) lockSQL() string {
-	if c.locksRows {
+// lockSQL returns the end of a query that finds rows t, in which these columns change. With nil, they may be deleted.
+// Like an UPDATE, it lets others add referring rows unless a referenced column changes.
+func (c *catalog) lockSQL(t *table, columns []string) string {
+	switch {
+	case !c.locksRows:
+		return ""
+	case columns == nil || containsAny(columns, t.referencedColumns()):
 		return "FOR UPDATE OF t"
 	}
-	return ""
+	return "FOR NO KEY UPDATE OF t"
 }
 
 // ErrTooManyRows is the cause if dbbot cannot save all rows of a change.

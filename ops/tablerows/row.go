@@ -163,6 +163,12 @@ const maxSampleKeys = 5
 // generatedID matches the ids that Prisma generates for text columns: a cuid or a UUID.
 var generatedID = lazyregexp.New(`^(?:c[a-z0-9]{24}|[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})$`)
 
+// IsOpaqueKey reports whether a value of a primary key is a number or a generated id.
+func IsOpaqueKey(columnType, value string) bool {
+	hasOpaqueType := slices.Contains([]string{"smallint", "integer", "bigint", "uuid"}, columnType)
+	return hasOpaqueType || generatedID.MatchString(value)
+}
+
 // formatSampleKeys returns the values of the first keys: "7" or "(7, 2)". Unless mayShowAnyKey is set, it returns them
 // only for primary keys of numbers and generated ids, which say nothing about people.
 func (t *table) formatSampleKeys(keys []string, mayShowAnyKey bool) (samples []string) {
@@ -172,10 +178,7 @@ func (t *table) formatSampleKeys(keys []string, mayShowAnyKey bool) (samples []s
 			return nil
 		}
 
-		isTelling := func(name string) bool {
-			hasOpaqueType := slices.Contains([]string{"smallint", "integer", "bigint", "uuid"}, t.findColumn(name).Type)
-			return !hasOpaqueType && !generatedID.MatchString(values[name])
-		}
+		isTelling := func(name string) bool { return !IsOpaqueKey(t.findColumn(name).Type, values[name]) }
 		isOpaque := t.HasPrimaryKey && !slices.ContainsFunc(t.KeyColumns, isTelling)
 		if !isOpaque && !mayShowAnyKey {
 			return nil

@@ -89,6 +89,9 @@ func (s Statements) PreviewEffects(ctx context.Context, tx *pgx.Conn) (effects [
 
 func (s Statement) previewUpdateOrDelete(ctx context.Context, c *catalog) (effect StatementEffect, err error) {
 	parts := s.split()
+	if err := parts.checkCondition(ctx, c.conn); err != nil {
+		return effect, err
+	}
 	own, changes, err := parts.findChangedRows(ctx, c)
 	if err != nil {
 		return effect, err
@@ -153,6 +156,9 @@ func (u UndoTable) runStatement(ctx context.Context, c *catalog, s Statement, ma
 
 func (u UndoTable) runUpdateOrDelete(ctx context.Context, watch *triggerWatch, s Statement, maxRows int64, result *ChangeResult) error {
 	tx := watch.catalog.conn
+	if err := s.split().checkCondition(ctx, tx); err != nil {
+		return err
+	}
 	own, changes, err := s.split().findChangedRows(ctx, watch.catalog)
 	if err != nil {
 		return err
@@ -175,6 +181,10 @@ func (u UndoTable) runUpdateOrDelete(ctx context.Context, watch *triggerWatch, s
 	if err := u.saveRelatedRows(ctx, watch, changes); err != nil {
 		return err
 	}
+	saved, err := locateRows(ctx, tx, own.table, own.keys)
+	if err != nil {
+		return err
+	}
 	ops.MarkCrashPoint(ctx, "rows saved")
 
 	watch.catalog.progress.beginPhase(writingPhase, 0)
@@ -187,11 +197,11 @@ func (u UndoTable) runUpdateOrDelete(ctx context.Context, watch *triggerWatch, s
 	if err := results.Close(); err != nil {
 		return err
 	}
-	return checkOwnRowsChanged(ctx, tx, own, changedRows)
+	return checkOwnRowsChanged(ctx, tx, own, saved, changedRows)
 }
 
 // checkOwnRowsChanged returns an error unless a statement has changed the rows that dbbot saved, and has kept their keys.
-func checkOwnRowsChanged(ctx context.Context, tx *pgx.Conn, own rowGroup, changedRows int64) error {
+func checkOwnRowsChanged(ctx context.Context, tx *pgx.Conn, own rowGroup, saved locatedRows, changedRows int64) error {
 	const hint = "Request it again. If it fails again, write a migration."
 	if changedRows != int64(len(own.keys)) {
 		return &ops.Error{
@@ -200,7 +210,18 @@ func checkOwnRowsChanged(ctx context.Context, tx *pgx.Conn, own rowGroup, change
 			Hint: hint,
 		}
 	}
-	if own.isDeleted() {
+
+	unchanged, err := saved.listUnchangedRows(ctx, tx)
+	switch {
+	case err != nil:
+		return err
+	case len(unchanged) > 0:
+		return &ops.Error{
+			Message: "It changed other rows than dbbot had saved, because of a change at the same time. " +
+				"Everything was rolled back.",
+			Hint: hint,
+		}
+	case own.isDeleted():
 		return nil
 	}
 
@@ -241,11 +262,14 @@ func (s Statement) split() statementParts {
 	}
 }
 
+// checkCondition returns an *ops.Error unless dbbot can evaluate the condition a second time.
+func (s statementParts) checkCondition(ctx context.Context, tx *pgx.Conn) error {
+	return checkNoSideEffects(ctx, tx, s.sql, append(slices.Clone(s.from), s.where, withClauseNode(s.with))...)
+}
+
 // findChangedRows returns the statement's own rows in the order of their keys, and all rows that change with them.
+// checkCondition must have accepted the statement.
 func (s statementParts) findChangedRows(ctx context.Context, c *catalog) (own rowGroup, changes *changeSet, err error) {
-	if err := checkNoSideEffects(ctx, c.conn, s.sql, append(slices.Clone(s.from), s.where, withClauseNode(s.with))...); err != nil {
-		return own, nil, err
-	}
 	t, err := c.findExistingTable(ctx, sqltree.RangeVarSQL(s.relation))
 	if err != nil {
 		return own, nil, err
@@ -301,7 +325,7 @@ func (s statementParts) readOwnKeys(ctx context.Context, c *catalog, t *table) (
 	}
 
 	const lockedKeysSQL = "SELECT k.id FROM %s, LATERAL (SELECT FROM %s t WHERE %s OFFSET 0 %s) t"
-	sql = fmt.Sprintf(lockedKeysSQL, givenKeysSQL, t.Name, t.hasKeySQL(), c.lockSQL())
+	sql = fmt.Sprintf(lockedKeysSQL, givenKeysSQL, t.Name, t.hasKeySQL(), c.lockSQL(t, s.setColumns))
 	return pgx.CollectRows(byLookups.query(ctx, c.conn, sql, keys), pgx.RowTo[string])
 }
 

@@ -20,6 +20,8 @@ type table struct {
 	Kind          string
 	HasInheritors bool // tables that are not partitions inherit from it
 
+	Parts []uint32 // the OIDs of the table and its partitions
+
 	IsOwned  bool // the role may disable its triggers
 	CanRead  bool // the role sees all its rows
 	CanWrite bool

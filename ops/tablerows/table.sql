@@ -35,6 +35,7 @@ foreign_keys AS (
 SELECT json_build_object(
     'OID', c.oid::bigint, 'Name', format('%I.%I', n.nspname, c.relname), 'BareName', c.relname, 'Kind', c.relkind::text,
     'RootOID', coalesce(pg_catalog.pg_partition_root(c.oid)::oid, c.oid)::bigint,
+    'Parts', (SELECT json_agg(relid::bigint) FROM parts),
     'HasRowSecurity', c.relrowsecurity,
     'Schema', n.nspname,
     'Deletions', (SELECT sum(pg_catalog.pg_stat_get_tuples_deleted(relid))::bigint FROM parts),

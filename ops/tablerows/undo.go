@@ -114,7 +114,7 @@ func (u UndoTable) compareSavedRows(
 		return err
 	}
 	sql := fmt.Sprintf(compareSavedRowsSQL,
-		mayExistSQL, t.objectSQL("t", rows.columns), t.Name, t.hasKeySQL(), c.lockSQL(), rows.withLiveNamesSQL)
+		mayExistSQL, t.objectSQL("t", rows.columns), t.Name, t.hasKeySQL(), c.lockSQL(t, nil), rows.withLiveNamesSQL)
 
 	var r savedRow
 	fields := r.address.scanTargets(&r.existedBefore, &r.existedAfter, &r.existsNow,

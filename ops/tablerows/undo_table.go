@@ -316,7 +316,7 @@ func DropExpiredUndoTables(ctx context.Context, tx *pgx.Conn, now time.Time) err
 		if now.Sub(u.RequestedAt) < UndoTTL {
 			continue
 		}
-		if _, err := tx.Exec(ctx, "DROP TABLE "+u.String()); err != nil {
+		if _, err := tx.Exec(ctx, "DROP TABLE "+u.String()+" CASCADE"); err != nil {
 			return err
 		}
 	}
