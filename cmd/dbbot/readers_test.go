@@ -24,7 +24,6 @@ var updateReaders = map[string]string{
 	"ops/migrate/apply":        "builds the query that finds locked rows",
 	"ops/postgres/explain":     "rewrites a statement for its plan",
 	"ops/query":                "refuses every write",
-	"ops/reverse":              "checks whether a file only fills new columns",
 	"ops/review/compare":       "finds the privileges that live statements need",
 	"ops/review/lint":          "builds queries from conditions and assigned values",
 	"ops/review/lint/locking":  "predicts locks from conditions",

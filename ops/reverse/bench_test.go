@@ -1,8 +1,11 @@
 package reverse_test
 
 import (
+	"cmp"
 	"fmt"
+	"os/exec"
 	"runtime"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -77,4 +80,96 @@ func measureWait(b *testing.B, rows int, distance time.Duration, sql string, sav
 	hasEnded.Store(true)
 	writing.Wait()
 	return longest, after.TotalAlloc - before.TotalAlloc
+}
+
+// pagesSQL takes the number of rows. A million have 1 GB.
+const pagesSQL = `CREATE TABLE pages (id int PRIMARY KEY, cents int, body text);
+	INSERT INTO pages SELECT n, n, repeat('x', 980) FROM generate_series(1, %d) n;
+	ANALYZE pages`
+
+// BenchmarkSaving changes rows of a large table with psql and with an undo, while a writer updates another row.
+func BenchmarkSaving(b *testing.B) {
+	tableRows := clustertest.BenchmarkSize(1_050_000, 4000)
+	s := newShop(b, "")
+	clustertest.Exec(b, s.url, fmt.Sprintf(pagesSQL, tableRows))
+
+	for _, rows := range []int{1000, clustertest.BenchmarkSize(100_000, 2000)} {
+		for _, distance := range []time.Duration{0, 70 * time.Millisecond} {
+			b.Run(fmt.Sprint(rows, " rows at ", distance), func(b *testing.B) {
+				s.t = b
+				sql := fmt.Sprint("UPDATE pages SET cents = cents + 1 WHERE id BETWEEN 2 AND ", rows+1)
+				s.startService(s.url)
+				set := s.rehearse(sql)
+				farURL := clustertest.NewNetwork(b, s.url, distance).URL
+				s.startService(farURL)
+
+				psql := measureTransaction(b, s.url, func() {
+					testkit.FailOnError(b, exec.CommandContext(b.Context(), "psql", "-X1", "-c", sql, farURL).Run())
+				})
+				saving := measureTransaction(b, s.url, func() {
+					if reason := s.apply(set); reason != "" {
+						b.Fatal(reason)
+					}
+				})
+				sizeSQL := fmt.Sprintf("SELECT pg_table_size('%s')::text", s.listReversesNewestFirst()[0].UndoTable)
+				bytes, err := strconv.ParseFloat(clustertest.QueryText(b, s.url, sizeSQL), 64)
+				testkit.FailOnError(b, err)
+				undo := measureTransaction(b, s.url, func() { s.undo(nil) })
+				s.removeFiles()
+
+				b.ReportMetric(0, "ns/op")
+				psql.report(b, "psql")
+				saving.report(b, "saving")
+				undo.report(b, "undo")
+				b.ReportMetric(bytes/float64(rows), "saved-bytes/row")
+			})
+		}
+	}
+}
+
+type measuredTransaction struct {
+	locked, wait time.Duration // how long it has held rows of pages, and the longest wait of a writer of another row
+	allocated    uint64
+}
+
+func (m measuredTransaction) report(b *testing.B, name string) {
+	b.ReportMetric(m.locked.Seconds(), "s-locked-"+name)
+	b.ReportMetric(m.wait.Seconds(), "s-wait-"+name)
+	b.ReportMetric(float64(m.allocated)/1e6, "MB-allocated-"+name)
+}
+
+func measureTransaction(b *testing.B, url string, run func()) (m measuredTransaction) {
+	const isLockedSQL = `SELECT EXISTS (SELECT FROM pg_locks WHERE relation = 'pages'::regclass
+		AND mode IN ('RowShareLock', 'RowExclusiveLock'))`
+
+	writer := clustertest.Connect(b, url)
+	var hasEnded atomic.Bool
+	var writing sync.WaitGroup
+	writing.Go(func() {
+		for !hasEnded.Load() {
+			startedAt := time.Now()
+			_, err := writer.Exec(b.Context(), "UPDATE pages SET cents = 0 WHERE id = 1")
+			m.wait = max(m.wait, time.Since(startedAt))
+
+			var isLocked bool
+			err = cmp.Or(err, writer.QueryRow(b.Context(), isLockedSQL+" FROM pg_sleep(0.002)").Scan(&isLocked))
+			if err != nil {
+				b.Error(err)
+				return
+			}
+			if isLocked {
+				m.locked += time.Since(startedAt)
+			}
+		}
+	})
+
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	run()
+	runtime.ReadMemStats(&after)
+
+	hasEnded.Store(true)
+	writing.Wait()
+	m.allocated = after.TotalAlloc - before.TotalAlloc
+	return m
 }

@@ -2,11 +2,11 @@ package reverse
 
 import (
 	"slices"
-	"strings"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/sql/effects"
 	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
@@ -23,7 +23,8 @@ func (r *Reverse) planValues(file File) error {
 	}
 
 	r.MayWrite = slices.ContainsFunc(file.Script.Statements, mayWrite)
-	r.Additions = listAdditions(file)
+	writes := readWrites(file)
+	r.Additions = writes.additions
 	later := file.After.mapByID()
 	for _, o := range file.Before.list(func(o *object) bool { return o.Kind == kindSequence && later[o.ID] == nil }) {
 		r.Sequences = append(r.Sequences, SavedSequence{Name: o.Facts.Table, IsIdentity: o.Facts.IsGenerated})
@@ -36,10 +37,12 @@ func (r *Reverse) planValues(file File) error {
 		}
 	}
 	for _, table := range file.Before.list(func(o *object) bool { return o.Facts.HasRows }) {
-		if err := r.planTable(file, table, later, losesColumn[table.OID]); err != nil {
+		if err := r.planTable(writes, table, later[table.ID], losesColumn[table.OID]); err != nil {
 			return err
 		}
 	}
+	r.SavedStatements = writes.listSavedStatements(ops.Map(r.FilledTables, file.findNameAfter))
+	r.FirstDrop = writes.findFirstDrop()
 
 	writesRows := slices.ContainsFunc(listExecuted(file.Script), mayWrite)
 	if (writesRows || len(r.Tables)+len(r.Sequences) > 0) && !file.Script.IsOnePlainTransaction() {
@@ -50,15 +53,6 @@ func (r *Reverse) planValues(file File) error {
 
 func listExecuted(file script.Script) []script.Statement {
 	return slices.Concat(ops.Map(file.Statements, script.Statement.ExecutedStatements)...)
-}
-
-func mayWrite(s script.Statement) bool {
-	return sqltree.UsesPlanner(s.Node) || runsOtherCode(s) || s.Node.GetTruncateStmt() != nil
-}
-
-func runsOtherCode(s script.Statement) bool {
-	n := s.Node
-	return n.GetDoStmt() != nil || n.GetCallStmt() != nil || n.GetExecuteStmt() != nil || n.GetCopyStmt() != nil
 }
 
 // checkStatements refuses the changes that no comparison of objects or rows shows.
@@ -113,66 +107,41 @@ func listAdditions(file File) (additions []Addition) {
 		case o.Facts.HasRows:
 			additions = append(additions, Addition{Table: o.Facts.Table})
 		case o.Kind == kindColumn && !o.Facts.IsGenerated && earlier[file.After[o.Parent].ID] != nil:
-			additions = append(additions, Addition{Table: o.Facts.Table, Column: o.Name})
+			key := chooseKey(file.After, file.After[o.Parent], nil)
+			additions = append(additions, Addition{Table: o.Facts.Table, Column: o.Name, Key: key.columns})
 		}
 	}
 	return additions
 }
 
-func (r *Reverse) planTable(file File, table *object, later map[string]*object, losesColumn bool) error {
-	after := later[table.ID]
-	isWritten := slices.Contains(file.WrittenTables, table.OID)
-	isWritten = isWritten || (after != nil && after.Facts.FileNode != table.Facts.FileNode)
-	if isWritten && after != nil && r.hasNewColumn(after) && r.onlyFillsNewColumns(file) {
-		r.FilledTables = append(r.FilledTables, table.Facts.Table)
-		isWritten = false
+// planTable gets nil as after if the file drops the table.
+func (r *Reverse) planTable(writes fileWrites, table, after *object, losesColumn bool) error {
+	isWritten := slices.Contains(writes.WrittenTables, table.OID)
+	if after == nil {
+		return r.addTable(writes, table, isWritten, byCopy)
 	}
 
-	if after == nil || isWritten || losesColumn {
-		return r.addTable(file, table, isWritten)
+	names := []string{table.Facts.Table, after.Facts.Table}
+	isRewritten := after.Facts.FileNode != table.Facts.FileNode
+	isWritten = isWritten || isRewritten
+	isFilled := isWritten && writes.isFilled(names...)
+	if isFilled {
+		r.FilledTables = append(r.FilledTables, table.Facts.Table)
+		isWritten = slices.ContainsFunc(writes.all, func(e effects.Effect) bool {
+			return writes.changesOldValues(e) && isOfTable(e, names...)
+		})
+	}
+
+	switch {
+	case losesColumn, isWritten && !isFilled && (isRewritten || writes.mustCopy(names...)):
+		return r.addTable(writes, table, isWritten, byCopy)
+	case isWritten:
+		return r.addTable(writes, table, true, byStatement)
 	}
 	return nil
 }
 
-func (r *Reverse) hasNewColumn(table *object) bool {
-	return slices.ContainsFunc(r.Additions, func(a Addition) bool { return a.Table == table.Facts.Table })
-}
-
-// onlyFillsNewColumns reports whether all writes of the file assign only to new columns, or insert into new tables.
-func (r *Reverse) onlyFillsNewColumns(file File) bool {
-	isFill := true
-	checkWrite := func(table *pg.RangeVar, targets []*pg.Node, isUpdate bool) {
-		name := sqltree.QuoteIdentifier(table.GetRelname())
-		isNew := func(column string) bool {
-			return slices.ContainsFunc(r.Additions, func(a Addition) bool {
-				return strings.HasSuffix(a.Table, "."+name) && a.Column == column
-			})
-		}
-		isOld := func(target *pg.Node) bool { return !isNew(sqltree.QuoteIdentifier(target.GetResTarget().GetName())) }
-		isFill = isFill && (isNew("") || (isUpdate && !slices.ContainsFunc(targets, isOld)))
-	}
-
-	ownFunctions := file.After.list(func(o *object) bool { return o.Kind == kindFunction })
-	for _, s := range ops.Filter(file.Script.Statements, mayWrite) {
-		isFill = isFill && sqltree.UsesPlanner(s.Node)
-		sqltree.Walk(s.Node, func(n *pg.Node) {
-			switch part := n.GetNode().(type) {
-			case *pg.Node_UpdateStmt:
-				checkWrite(part.UpdateStmt.GetRelation(), part.UpdateStmt.GetTargetList(), true)
-			case *pg.Node_InsertStmt:
-				checkWrite(part.InsertStmt.GetRelation(), nil, false)
-			case *pg.Node_DeleteStmt, *pg.Node_MergeStmt:
-				isFill = false
-			case *pg.Node_FuncCall:
-				name := sqltree.QuoteIdentifier(sqltree.UnqualifiedName(part.FuncCall.GetFuncname()))
-				isFill = isFill && !slices.ContainsFunc(ownFunctions, func(o *object) bool { return o.Name == name })
-			}
-		})
-	}
-
-	mayFire := func(o *object) bool {
-		isOfWrittenTable := o.Facts.EnableSQL != "" && slices.Contains(file.WrittenTables, o.Facts.TableOID)
-		return isOfWrittenTable && (o.Facts.FiresOnUpdate || file.Before[o.Parent] == nil)
-	}
-	return isFill && len(file.Before.list(mayFire))+len(file.After.list(mayFire)) == 0
+// findNameAfter returns the name that a surviving table has after the file.
+func (f File) findNameAfter(name string) string {
+	return f.After.mapByID()[f.Before["TABLE "+name].ID].Facts.Table
 }

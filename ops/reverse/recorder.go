@@ -12,6 +12,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/tablerows"
 	"github.com/dbbot/dbbot/ops/toolhistory"
 )
@@ -23,6 +24,15 @@ const (
 	maxAttemptsWithEarlierLocks = 8
 )
 
+const (
+	// maxRepeats is how often a file runs again because other rows began to match a statement after their saving.
+	maxRepeats = 3
+	// maxTimeForLateCopy is the longest attempt whose last repeat may copy its tables, which no card has announced.
+	maxTimeForLateCopy = time.Second
+)
+
+var errRepeat = errors.New("a statement has changed rows that were not saved")
+
 // Recorder follows one file through the real run, as an apply.Observer. Its failures stop the file only after Promise.
 type Recorder struct {
 	saver
@@ -31,9 +41,11 @@ type Recorder struct {
 
 	before    Reading
 	isChecked bool // the file has changed the objects as in the copy
-	attempts  int
-	isSaving  bool  // in the current attempt
-	failure   error // why the reverse is not kept
+	attempts  int  // that have locked tables
+	repeats   int
+	startedAt time.Time // of the current attempt
+	isSaving  bool      // in the current attempt
+	failure   error     // why the reverse is not kept
 	isKept    bool
 }
 
@@ -82,16 +94,21 @@ func explainDifference(key string) error {
 
 // BeginSaving runs before the file's statements. It returns an error only if the attempt must be repeated.
 func (r *Recorder) BeginSaving(ctx context.Context, tx *pgx.Conn, resetSQL string) error {
-	r.attempts++
+	r.startedAt = time.Now()
+	copied := r.ListCopiedTables()
+	if len(copied) > 0 {
+		r.attempts++
+	}
 	maxAttempts := maxAttemptsWithEarlierLocks
-	if slices.ContainsFunc(r.Tables, func(t SavedTable) bool { return !t.BlocksReads }) {
+	if slices.ContainsFunc(copied, func(t SavedTable) bool { return !t.BlocksReads }) {
 		maxAttempts = maxAttemptsWithAddedLocks
 	}
-	if r.failure == nil && len(r.Tables) > 0 && r.attempts > maxAttempts {
+	if r.failure == nil && r.attempts > maxAttempts {
 		r.SkipSaving()
 	}
 
 	r.isSaving = false
+	r.found = nil
 	if r.failure != nil {
 		return r.keepPromise(ctx, false)
 	}
@@ -100,17 +117,68 @@ func (r *Recorder) BeginSaving(ctx context.Context, tx *pgx.Conn, resetSQL strin
 	return cmp.Or(err, r.keepPromise(ctx, false))
 }
 
+// BeforeStatement precedes each of ListWatchedStatements. It returns an error if the statement must not run.
+func (r *Recorder) BeforeStatement(
+	ctx context.Context, tx *pgx.Conn, resetSQL string, index int, statement script.Statement,
+) error {
+	if r.failure == nil && r.copiesBefore(index) {
+		if err := r.runUnderSavepoint(ctx, tx, resetSQL, r.copyTables); err != nil {
+			return err
+		}
+	}
+
+	if r.failure == nil && slices.Contains(r.SavedStatements, index) {
+		err := r.saveStatement(ctx, tx, statement)
+		if _, isRefusal := errors.AsType[*ops.Error](err); err != nil && (!isRefusal || tx.PgConn().TxStatus() != 'T') {
+			return err // PostgreSQL would have refused the statement too
+		}
+		r.failure = err
+	}
+	r.isSaving = r.failure == nil
+	return r.keepPromise(ctx, false)
+}
+
+// AfterStatement follows each of ListWatchedStatements.
+func (r *Recorder) AfterStatement(ctx context.Context, tx *pgx.Conn) error {
+	return r.countSavedWrites(ctx, tx)
+}
+
+// WantsRepeat reports whether an attempt that has ended with this error should be repeated at once.
+func (r *Recorder) WantsRepeat(err error) bool { return errors.Is(err, errRepeat) }
+
+// prepareRepeat reports whether another attempt may save the rows that this one has missed.
+func (r *Recorder) prepareRepeat() bool {
+	unsaved, hasUnsaved := errors.AsType[*unsavedWriteError](r.failure)
+	if !hasUnsaved || r.repeats == maxRepeats {
+		return false
+	}
+	isMissed := func(t SavedTable) bool { return !t.IsCopied() && slices.Contains(unsaved.tables, t.Name) }
+	missed := ops.Filter(r.Tables, isMissed)
+	if len(missed) < len(unsaved.tables) {
+		return false
+	}
+
+	r.repeats++
+	isBrief := time.Since(r.startedAt) < maxTimeForLateCopy
+	if r.repeats == maxRepeats && isBrief && checkCopiedBytes(append(missed, r.ListCopiedTables()...)) == nil {
+		r.copyWhole(isMissed)
+	}
+	r.failure = nil
+	return true
+}
+
 // ListTablesToLock returns the tables whose writers the saving would wait for.
 func (r *Recorder) ListTablesToLock() []string {
 	if r.failure != nil {
 		return nil
 	}
-	return r.listNames()
+	return ops.Map(r.ListCopiedTables(), getName)
 }
 
 // SkipSaving lets the file run without an undo, because other sessions hold its tables.
 func (r *Recorder) SkipSaving() {
-	r.failure = newReason("Other sessions kept dbbot from saving the values of %s.", DescribeTables(r.Tables))
+	tables := DescribeTables(r.ListCopiedTables())
+	r.failure = newReason("Other sessions kept dbbot from saving the values of %s.", tables)
 }
 
 // FinishSaving runs before the commit. It returns an error only if the commit must not follow.
@@ -125,6 +193,9 @@ func (r *Recorder) FinishSaving(ctx context.Context, tx *pgx.Conn, resetSQL stri
 	}
 	if err := r.runUnderSavepoint(ctx, tx, resetSQL, r.finish); err != nil {
 		return err
+	}
+	if r.prepareRepeat() {
+		return errRepeat
 	}
 	return r.checkBeforeCommit(ctx, tx, resetSQL)
 }
@@ -168,6 +239,9 @@ func (r *Recorder) AfterFile(ctx context.Context, conn *pgx.Conn) {
 	}
 	if r.failure == nil && len(r.Tables) > 0 {
 		r.failure = r.summarize(ctx, conn)
+	}
+	if r.failure == nil && r.MayWrite {
+		r.sumAdditions(ctx, conn)
 	}
 	r.before = nil
 	r.isKept = r.failure == nil

@@ -2,10 +2,12 @@
 //
 //  1. A rehearsal reads the objects of its copy before and after each file (objects.go).
 //  2. Prepare finds the values that the file destroys (plan.go), and changes the copy back (generate.go). ProveOnRows
-//     repeats that on a copy of the rows (proof.go).
+//     repeats that on a copy of the rows (proof.go), which for large tables is a sample (preview.go).
 //  3. In the real run, a Recorder checks that the database changes as the copy did (recorder.go), and saves the values
-//     in the file's own transaction (save.go). The result is stored for a week (store.go).
-//  4. An undo reads what has happened since (since.go), and runs the reverse with its values (values.go).
+//     in the file's own transaction: the rows of each plain statement, or else whole tables (save.go). The result is
+//     stored for a week (store.go).
+//  4. An undo reads what has happened since (since.go), and runs the reverse with its values (values.go). The rows that
+//     could not return stay saved, and are named (unreturned.go).
 package reverse
 
 import (
@@ -14,6 +16,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -25,7 +28,7 @@ import (
 const (
 	// MaxFiles is how many of a run's last files get a reverse.
 	MaxFiles = 20
-	// MaxSavedBytes limits the tables whose values one file saves, because their writers wait meanwhile.
+	// MaxSavedBytes limits the tables that one file copies, because their writers wait meanwhile.
 	MaxSavedBytes = 32 << 20
 
 	maxSQLBytes = 1 << 20 // approvers must be able to read the reverses of several files
@@ -41,8 +44,15 @@ type Reverse struct {
 
 	ReplacesEnum bool // prepared statements that return the type then fail
 
-	FilledTables []string // the file writes only their new columns, so they are not saved
-	MayWrite     bool     // the transaction must show that the file has written nothing else
+	FilledTables    []string // the updates of their new columns are not saved
+	MayWrite        bool     // the transaction must show that the file has written nothing else
+	SavedStatements []int    // the saver finds their rows just before they run
+	FirstDrop       int      // until this statement, all tables keep their columns and names
+
+	// The rehearsal sets these.
+	SavedRows     int           // that the saved statements would have changed then
+	MayExceedRows bool          // it could not count the rows that a statement changes in a large table
+	SavingTime    time.Duration // an estimate of what the saving adds to the transaction
 
 	ChangedKeys   []string          // of the objects that the file changes
 	AddedKeys     []string          // of the objects that the file creates, with their parts
@@ -52,10 +62,19 @@ type Reverse struct {
 	// The real run sets these.
 	UndoTable     string // has the saved rows
 	TransactionID string // of the file; empty if it had several transactions
+	StartedAt     string // that transaction, in UTC; empty in the reverses of 0.19
 }
 
 // Addition is a new table or column, whose values the reverse drops. It has the names from after the file.
-type Addition struct{ Table, Column string }
+type Addition struct {
+	Table, Column string
+	Key           []string // of a column's table; may be empty
+	IsUnwritten   bool     // the file writes no row of that table
+
+	// These describe the values that the file has written. Without a checksum, they are not known.
+	Rows     int64
+	Checksum string
+}
 
 // File is what a rehearsal has observed of one file.
 type File struct {
@@ -66,6 +85,7 @@ type File struct {
 	ExclusiveTables []uint32 // the file blocks their readers
 	HasDownFile     bool     // it gets no reverse, but the copy must get past it
 	IsLast          bool     // nothing has changed the copy since the file
+	IsSampled       bool     // the proof lacks rows, so the file may write tables that it does not write there
 }
 
 // Set has the reverses of a run's files. An undo goes newest first, so no file before an obstacle has one.
@@ -125,8 +145,10 @@ func Prepare(
 func (r *Reverse) completeTables(file File) {
 	for i := range r.Tables {
 		r.Tables[i].Triggers = r.listSurvivingTriggers(r.Tables[i], file.Before)
+		r.Tables[i].markReturningRules(r.CreatedKeys)
 	}
 	r.Tables = sortParentsFirst(r.Tables)
+	r.markUnwrittenAdditions(file)
 	r.Before = r.selectSums(file.Before)
 	r.After = r.selectSums(file.After)
 }

@@ -12,72 +12,94 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/tablerows"
 )
 
-// The saver copies the tables before the file, and compares them afterwards. The copies have only text, so that they
-// keep no type or table from being dropped. In all SQL about values, t is a row of the application's table, b a row of
-// its copy, and k a row of the undo table.
+// The saver copies rows before the file changes them, and compares them afterwards (compare.go). It copies either the
+// rows of each statement, or a whole table. Whole copies have only text, so that they keep no type or table from being
+// dropped. In all SQL about values, t is a row of the application's table, b a row of its copy, and k a row of the undo
+// table.
 
-// addedLockTimeout is short, because other writers queue behind a lock that the file itself would not need.
-const addedLockTimeout = "500ms"
+const (
+	// addedLockTimeout is short, because other writers queue behind a lock that the file itself would not need.
+	addedLockTimeout = "500ms"
+	// maxFoundBytes limits the rows that the statements of one file save of a table.
+	maxFoundBytes = 256 << 20
+	// maxSearchedBytes limits the tables that the saver reads to find the file's new rows.
+	maxSearchedBytes = 2 << 30
+)
 
-// SavedChanges says what the undo table has of a table.
-type SavedChanges struct {
-	Inserted, Deleted, Updated int64    // rows; a row that loses a column counts as updated
-	UpdatedColumns             []string // without quotes
-}
-
-// saver saves the values of one file, in that file's transaction. It leaves its settings there.
+// saver saves the values of one file, in that file's transaction. begin, copyTables and finish leave their settings.
 type saver struct {
 	*Reverse
-	table        tablerows.UndoTable
-	writesBefore map[string]tableWrites // by OID
+	table tablerows.UndoTable
+
+	writesBefore map[uint32]tableWrites // by OID
+	savedWrites  map[uint32]int64       // the updates and deletions of rows that the saver had found
+	found        tablerows.FoundRows    // of the running statement
 }
 
 // tableWrites is a value of writesSQL.
 type tableWrites struct {
-	Name                       string
-	InsertsAndDeletes, Updates int64
-	FileNode                   int64
+	Name                      string
+	Inserts, Deletes, Updates int64
+	FileNode                  int64
 }
 
 // writesSQL counts the writes to each table. The counts may include earlier transactions.
 const writesSQL = `SELECT /* dbbot */ coalesce(json_object_agg(oid, json_build_object('Name', oid::regclass::text,
-		'InsertsAndDeletes', pg_stat_get_xact_tuples_inserted(oid) + pg_stat_get_xact_tuples_deleted(oid),
+		'Inserts', pg_stat_get_xact_tuples_inserted(oid), 'Deletes', pg_stat_get_xact_tuples_deleted(oid),
 		'Updates', pg_stat_get_xact_tuples_updated(oid), 'FileNode', relfilenode::bigint)), '{}') AS writes,
 		current_setting('track_counts') AS is_counted
 	FROM pg_class WHERE relkind = 'r' AND relpersistence <> 't' AND (oid >= 16384 OR relname = 'pg_largeobject')`
 
-func (r *Reverse) listNames() []string {
-	return ops.Map(r.Tables, func(t SavedTable) string { return t.Name })
+func getName(t SavedTable) string { return t.Name }
+
+// ListCopiedTables returns the tables that the saving locks.
+func (r *Reverse) ListCopiedTables() []SavedTable { return ops.Filter(r.Tables, SavedTable.IsCopied) }
+
+// FindCopyStatement returns the statement before which the saving locks and copies tables. If the file writes none of
+// them, that can wait until it drops something.
+func (r *Reverse) FindCopyStatement() int {
+	if slices.ContainsFunc(r.ListCopiedTables(), func(t SavedTable) bool { return t.IsWritten }) {
+		return 0
+	}
+	return r.FirstDrop
 }
 
-// begin needs one round trip from its first lock on.
+func (s *saver) findOID(t SavedTable) uint32 {
+	for oid, writes := range s.writesBefore {
+		if writes.Name == t.Name {
+			return oid
+		}
+	}
+	return 0
+}
+
+// begin takes no lock that blocks the application.
 func (s *saver) begin(ctx context.Context, tx *pgx.Conn) error {
 	statements := []string{connect.TransactionSettingsSQL(textSettings)}
 	if len(s.Tables) > 0 {
 		if err := connect.ExecScript(ctx, tx, statements...); err != nil {
 			return err
 		}
-		if err := s.CheckTables(ctx, connect.Reader{Conn: tx}); err != nil {
+		if err := s.checkTables(ctx, connect.Reader{Conn: tx}); err != nil {
 			return err
 		}
-		if err := s.table.CreateForMigration(ctx, tx, s.listNames()); err != nil {
+		if err := s.table.CreateForMigration(ctx, tx, ops.Map(s.Tables, getName)); err != nil {
 			return err
 		}
 		s.UndoTable = s.table.String()
-		statements = append(statements, s.buildCopySQL()...)
 	}
 
-	for i, sequence := range s.Sequences {
-		const nextSQL = `SELECT /* dbbot */ last_value + is_called::int * seqincrement::numeric AS sequence_%d
-			FROM %s, pg_sequence WHERE seqrelid = %s::regclass`
-		statements = append(statements, fmt.Sprintf(nextSQL, i, sequence.Name, ops.QuoteLiteral(sequence.Name)))
+	for i, t := range s.Tables {
+		if !t.IsCopied() {
+			statements = append(statements, s.buildEmptyCopySQL(t, i)...)
+		}
 	}
-	statements = append(statements, "SELECT /* dbbot */ pg_current_xact_id()::xid AS transaction_id", writesSQL)
-
-	values, err := queryScript(ctx, tx, statements)
+	const transactionSQL = "SELECT /* dbbot */ pg_current_xact_id()::xid AS transaction_id, now()::timestamp AS start"
+	values, err := queryScript(ctx, tx, append(statements, transactionSQL, writesSQL))
 	if err != nil {
 		return err
 	}
@@ -85,38 +107,67 @@ func (s *saver) begin(ctx context.Context, tx *pgx.Conn) error {
 		return newReason("The server's setting track_counts is off, so dbbot cannot see what the file writes.")
 	}
 
-	for i := range s.Sequences {
-		s.Sequences[i].NextValue = values[fmt.Sprint("sequence_", i)]
-	}
 	s.TransactionID = values["transaction_id"]
+	s.StartedAt = values["start"]
+	s.savedWrites = map[uint32]int64{}
+	s.writesBefore = nil
 	return json.Unmarshal([]byte(values["writes"]), &s.writesBefore)
 }
 
-// CheckTables returns an *ops.Error if the role cannot save the tables that the database has now.
-func (r *Reverse) CheckTables(ctx context.Context, database connect.Reader) error {
-	const tablesSQL = `SELECT /* dbbot */ coalesce(sum(pg_table_size(oid)), 0)::bigint,
+// checkTables reads the sizes of the tables. It returns an *ops.Error if the role cannot save them.
+func (r *Reverse) checkTables(ctx context.Context, database connect.Reader) error {
+	const tablesSQL = `SELECT /* dbbot */ array_agg(coalesce(pg_table_size(oid), 0) ORDER BY place),
 			coalesce(min(name) FILTER (WHERE row_security_active(oid) OR NOT has_table_privilege(oid, 'SELECT')), '')
-		FROM unnest($1::text[]) name, LATERAL (SELECT to_regclass(name)::oid AS oid) found`
+		FROM unnest($1::text[]) WITH ORDINALITY given (name, place),
+			LATERAL (SELECT to_regclass(name)::oid AS oid) found`
 
-	names := r.listNames()
-	if len(names) == 0 {
+	if len(r.Tables) == 0 {
 		return nil
 	}
 
-	var bytes int64
+	var sizes []int64
 	var hidden string
-	err := database.QueryRow(ctx, tablesSQL, names).Scan(&bytes, &hidden)
-	switch {
-	case err != nil:
+	if err := database.QueryRow(ctx, tablesSQL, ops.Map(r.Tables, getName)).Scan(&sizes, &hidden); err != nil {
 		return err
-	case hidden != "":
-		return newReason("Row security or a missing right hides rows of %s from dbbot.", describeName(hidden))
-	case bytes > MaxSavedBytes:
-		return newReason("It changes values in %v of %s, and dbbot saves up to %v.",
-			ops.Bytes(bytes), DescribeTables(r.Tables), ops.Bytes(MaxSavedBytes))
 	}
-	return nil
+	if hidden != "" {
+		return newReason("Row security or a missing right hides rows of %s from dbbot.", describeName(hidden))
+	}
+
+	for i, t := range r.Tables {
+		r.Tables[i].Bytes = sizes[i]
+		if t.MayGetRows && !t.IsCopied() && sizes[i] > maxSearchedBytes {
+			return newReason("It adds rows to %s, which has %v, and dbbot searches up to %v for new rows.",
+				describeName(t.Name), ops.Bytes(sizes[i]), ops.Bytes(maxSearchedBytes))
+		}
+	}
+	return checkCopiedBytes(r.ListCopiedTables())
 }
+
+func sumBytes(tables []SavedTable) (bytes int64) {
+	for _, t := range tables {
+		bytes += t.Bytes
+	}
+	return bytes
+}
+
+func checkCopiedBytes(tables []SavedTable) error {
+	bytes := sumBytes(tables)
+	if bytes <= MaxSavedBytes {
+		return nil
+	}
+
+	reason := newReason("It changes values in %v of %s, and dbbot saves up to %v.",
+		ops.Bytes(bytes), DescribeTables(tables), ops.Bytes(MaxSavedBytes))
+	if slices.ContainsFunc(tables, func(t SavedTable) bool { return t.IsWritten }) {
+		reason.Message += " In a larger table, it saves only a plain UPDATE or DELETE of up to " +
+			FormatRowLimit() + "."
+	}
+	return reason
+}
+
+// FormatRowLimit says how many rows of one statement dbbot saves.
+func FormatRowLimit() string { return ops.GroupThousands(tablerows.MaxRows) + " rows" }
 
 // DescribeTables names the tables for a sentence.
 func DescribeTables(tables []SavedTable) string {
@@ -126,15 +177,16 @@ func DescribeTables(tables []SavedTable) string {
 	return ops.JoinNames(names, len(names))
 }
 
-// buildCopySQL takes the file's strongest lock first, because a later upgrade could end a transaction of the
-// application. EXCLUSIVE also waits for SELECT FOR UPDATE, whose row locks could otherwise cause a deadlock.
-func (s *saver) buildCopySQL() (statements []string) {
-	for _, t := range s.Tables {
+// copyTables needs one round trip. It takes the file's strongest lock first, because a later upgrade could end a
+// transaction of the application. EXCLUSIVE also waits for SELECT FOR UPDATE, whose row locks could cause a deadlock.
+func (s *saver) copyTables(ctx context.Context, tx *pgx.Conn) error {
+	statements := []string{connect.TransactionSettingsSQL(textSettings)}
+	for _, t := range s.ListCopiedTables() {
 		if t.BlocksReads {
 			statements = append(statements, "LOCK TABLE ONLY "+t.Name+" IN ACCESS EXCLUSIVE MODE")
 		}
 	}
-	for _, t := range s.Tables {
+	for _, t := range s.ListCopiedTables() {
 		if !t.BlocksReads {
 			statements = append(statements,
 				"SET LOCAL lock_timeout = '"+addedLockTimeout+"'", "LOCK TABLE ONLY "+t.Name+" IN EXCLUSIVE MODE")
@@ -142,18 +194,63 @@ func (s *saver) buildCopySQL() (statements []string) {
 	}
 
 	for i, t := range s.Tables {
-		texts := joinMapped(t.listCopiedColumns(), "", func(c SavedColumn) string {
-			return ", " + buildTextSQL(c.Name) + " AS " + c.Name
-		})
-		const copySQL = `CREATE /* dbbot */ TEMPORARY TABLE %s ON COMMIT DROP
-			AS SELECT t.xmin AS dbbot_version%s FROM ONLY %s t`
-		statements = append(statements, fmt.Sprintf(copySQL, buildCopyName(i), texts, t.Name))
+		if t.IsCopied() {
+			statements = append(statements, buildCopySQL(t, i))
+		}
 	}
-	return statements
+	for i, sequence := range s.Sequences {
+		const nextSQL = `SELECT /* dbbot */ last_value + is_called::int * seqincrement::numeric AS sequence_%d
+			FROM %s, pg_sequence WHERE seqrelid = %s::regclass`
+		statements = append(statements, fmt.Sprintf(nextSQL, i, sequence.Name, ops.QuoteLiteral(sequence.Name)))
+	}
+
+	values, err := queryScript(ctx, tx, statements)
+	for i := range s.Sequences {
+		s.Sequences[i].NextValue = values[fmt.Sprint("sequence_", i)]
+	}
+	return err
 }
 
-func (s SavedTable) listCopiedColumns() []SavedColumn {
-	return ops.Filter(s.Columns, func(c SavedColumn) bool { return s.IsWritten || c.IsKey || c.NameAfter == "" })
+// ListWatchedStatements returns the statements before which the saver has work, in their order.
+func (r *Reverse) ListWatchedStatements() []int {
+	statements := slices.Clone(r.SavedStatements)
+	if first := r.FindCopyStatement(); r.copiesBefore(first) {
+		statements = append(statements, first)
+	}
+	slices.Sort(statements)
+	return slices.Compact(statements)
+}
+
+func (r *Reverse) copiesBefore(statement int) bool {
+	return len(r.ListCopiedTables())+len(r.Sequences) > 0 && statement == r.FindCopyStatement()
+}
+
+func buildCopySQL(t SavedTable, index int) string {
+	return "CREATE /* dbbot */ TEMPORARY TABLE " + buildCopyName(index) + " ON COMMIT DROP AS " + t.buildRowsSQL()
+}
+
+// buildRowsSQL selects the columns of a copy. A copy of some rows also has the typed key, to find them in the index.
+func (s SavedTable) buildRowsSQL() string {
+	columns := joinMapped(ops.Filter(s.Columns, s.copiesColumn), "", func(c SavedColumn) string {
+		return ", " + buildTextSQL(c.Name) + " AS " + c.Name
+	})
+	if !s.IsCopied() {
+		columns += joinMapped(s.listKey(), "", func(c SavedColumn) string {
+			return ", t." + c.Name + " AS " + s.buildKeyName(c)
+		})
+	}
+	return "SELECT t.xmin AS dbbot_version" + columns + " FROM ONLY " + s.Name + " t"
+}
+
+func (s SavedTable) copiesColumn(c SavedColumn) bool {
+	if s.IsCopied() {
+		return s.IsWritten || c.IsKey || c.NameAfter == ""
+	}
+	return !c.IsSkipped
+}
+
+func (s SavedTable) buildKeyName(c SavedColumn) string {
+	return fmt.Sprint("dbbot_key_", slices.Index(s.Columns, c))
 }
 
 func buildCopyName(index int) string { return fmt.Sprint("pg_temp.dbbot_before_", index) }
@@ -161,119 +258,64 @@ func buildCopyName(index int) string { return fmt.Sprint("pg_temp.dbbot_before_"
 // buildTextSQL compares byte by byte, whatever the column's collation is.
 func buildTextSQL(column string) string { return "t." + column + `::text COLLATE "C"` }
 
-// unsavedWriteError names tables that the file has written, although the plan did not expect that.
-type unsavedWriteError struct{ tables []string }
+// buildEmptyCopySQL also creates a function of the copy's name, which adds the rows at some addresses. Its body follows
+// the file's renames, and its settings leave the file's own as they are.
+func (s *saver) buildEmptyCopySQL(t SavedTable, index int) []string {
+	const functionSQL = `CREATE /* dbbot */ FUNCTION %[1]s(tid[]) RETURNS bigint SECURITY DEFINER %[2]s BEGIN ATOMIC
+		INSERT INTO %[1]s %[3]s WHERE t.ctid = ANY ($1) AND %[4]s ON CONFLICT DO NOTHING;
+		SELECT pg_table_size('%[1]s');
+		END`
 
-func (u *unsavedWriteError) Error() string { return "writes to " + strings.Join(u.tables, ", ") }
+	isOldSQL := "NOT t.xmin = pg_current_xact_id()::xid"
+	if slices.Contains(s.FilledTables, t.Name) {
+		isOldSQL = "true"
+	}
+	settings := joinMapped(slices.Sorted(maps.Keys(textSettings)), " ", func(name string) string {
+		return "SET " + name + " FROM CURRENT"
+	})
 
-// finish needs one round trip.
-func (s *saver) finish(ctx context.Context, tx *pgx.Conn) error {
-	statements := []string{connect.TransactionSettingsSQL(textSettings), writesSQL}
+	name := buildCopyName(index)
+	return []string{
+		buildCopySQL(t, index) + " WITH NO DATA",
+		"CREATE UNIQUE INDEX ON " + name + " (" + joinMapped(t.listKey(), ", ", t.buildKeyName) + ")",
+		fmt.Sprintf(functionSQL, name, settings, t.buildRowsSQL(), isOldSQL),
+	}
+}
+
+// saveStatement locks and copies the rows that a statement is about to change. It returns an *ops.Error if it cannot.
+func (s *saver) saveStatement(ctx context.Context, tx *pgx.Conn, statement script.Statement) (err error) {
+	if s.found, err = toRowStatement(statement).LockRows(ctx, tx); err != nil {
+		return err
+	}
+
+	var bytes int64
+	var batch pgx.Batch
+	checkSize := func(row pgx.Row) error {
+		if err := row.Scan(&bytes); err != nil || bytes <= maxFoundBytes {
+			return err
+		}
+		return newReason("The rows that it changes are larger than %v.", ops.Bytes(maxFoundBytes))
+	}
 	for i, t := range s.Tables {
-		statements = append(statements, s.buildComparisonSQL(t, buildCopyName(i)), "DROP TABLE "+buildCopyName(i))
-	}
-	values, err := queryScript(ctx, tx, statements)
-	if err != nil {
-		return err
-	}
-
-	var writes map[string]tableWrites
-	if err := json.Unmarshal([]byte(values["writes"]), &writes); err != nil {
-		return err
-	}
-	var unsaved []string
-	for _, oid := range slices.Sorted(maps.Keys(s.writesBefore)) {
-		if now, exists := writes[oid]; exists && !s.expectsWrites(s.writesBefore[oid], now) {
-			unsaved = append(unsaved, s.writesBefore[oid].Name)
+		if addresses := s.found.FormatAddresses(s.findOID(t)); addresses != "" && !t.IsCopied() {
+			batch.Queue("SELECT /* dbbot */ "+buildCopyName(i)+"($1::pg_catalog.tid[])", addresses).QueryRow(checkSize)
 		}
 	}
-
-	if len(unsaved) == 0 {
+	if batch.Len() == 0 {
 		return nil
 	}
-	reason := newReason("It also wrote rows of %s, which dbbot had not saved.", describeName(unsaved[0]))
-	reason.Cause = &unsavedWriteError{unsaved}
-	return reason
+	return tx.SendBatch(ctx, &batch).Close()
 }
 
-func (s *saver) expectsWrites(before, now tableWrites) bool {
-	if slices.ContainsFunc(s.Tables, func(t SavedTable) bool { return t.Name == before.Name && t.IsWritten }) {
-		return true
-	}
-
-	if slices.Contains(s.FilledTables, before.Name) {
-		return now.InsertsAndDeletes == before.InsertsAndDeletes
-	}
-	now.Name = before.Name // the file may have renamed it
-	return now == before
+func toRowStatement(s script.Statement) tablerows.Statement {
+	return tablerows.Statement{Node: s.Node, SQL: s.Text}
 }
 
-// buildComparisonSQL saves a deleted or inserted row whole. Of an updated row, it saves the columns that differ.
-func (s *saver) buildComparisonSQL(t SavedTable, copyName string) string {
-	copied := func(c SavedColumn) string { return "b." + c.Name }
-	present := func(c SavedColumn) string { return buildTextSQL(c.NameAfter) }
-	insertSQL := fmt.Sprintf("INSERT /* dbbot */ INTO %s SELECT 0, %s, ", s.table, ops.QuoteLiteral(t.Name))
-	key := t.listKey()
-
-	switch {
-	case t.isDropped():
-		return insertSQL + fmt.Sprintf("'{}', %s, NULL FROM %s b", buildObjectSQL(t.Columns, copied), copyName)
-	case !t.IsWritten:
-		return insertSQL + fmt.Sprintf("%s, %s, '{}' FROM %s b",
-			buildObjectSQL(key, copied), buildObjectSQL(t.listDroppedColumns(), copied), copyName)
-	}
-
-	surviving := t.listSurvivingColumns()
-	buildDifferencesSQL := func(value func(SavedColumn) string) string {
-		return joinMapped(surviving, " || ", func(c SavedColumn) string {
-			return fmt.Sprintf("CASE WHEN %s IS DISTINCT FROM %s THEN %s ELSE '{}'::jsonb END",
-				copied(c), present(c), buildObjectSQL([]SavedColumn{c}, value))
-		})
-	}
-
-	// A row that the transaction has not written keeps its xmin.
-	isChangedSQL := "b.dbbot_version IS DISTINCT FROM t.xmin"
-	wasSQL := buildDifferencesSQL(copied)
-	if dropped := t.listDroppedColumns(); len(dropped) > 0 {
-		isChangedSQL = "true"
-		wasSQL += " || " + buildObjectSQL(dropped, copied)
-	}
-
-	const compareSQL = `key, was, became FROM (SELECT %s AS key,
-			CASE WHEN t.xmin IS NULL THEN %s WHEN b.dbbot_version IS NOT NULL THEN %s END AS was,
-			CASE WHEN b.dbbot_version IS NULL THEN %s WHEN t.xmin IS NOT NULL THEN %s END AS became
-		FROM %s b FULL JOIN ONLY %s t ON %s WHERE %s OFFSET 0) compared WHERE was IS DISTINCT FROM became`
-	return insertSQL + fmt.Sprintf(compareSQL,
-		buildObjectSQL(key, func(c SavedColumn) string { return "coalesce(" + copied(c) + ", " + present(c) + ")" }),
-		buildObjectSQL(t.Columns, copied), wasSQL,
-		buildObjectSQL(surviving, present), buildDifferencesSQL(present),
-		copyName, t.NameAfter,
-		joinMapped(key, " AND ", func(c SavedColumn) string { return copied(c) + " = " + present(c) }), isChangedSQL)
-}
-
-// buildObjectSQL returns a JSON object with a text for each column.
-func buildObjectSQL(columns []SavedColumn, value func(SavedColumn) string) string {
-	names := joinMapped(columns, ", ", SavedColumn.buildFieldSQL)
-	return fmt.Sprintf("jsonb_object(ARRAY[%s]::text[], ARRAY[%s]::text[])", names, joinMapped(columns, ", ", value))
-}
-
-func (s SavedColumn) buildFieldSQL() string { return ops.QuoteLiteral(ops.UnquoteName(s.Name)) }
-
-// summarize reads what the undo table has. It needs no lock on the application's tables.
-func (s *saver) summarize(ctx context.Context, conn *pgx.Conn) error {
-	const summarySQL = `SELECT /* dbbot */ count(*) FILTER (WHERE was IS NULL), count(*) FILTER (WHERE became IS NULL),
-			count(*) FILTER (WHERE was IS NOT NULL AND became IS NOT NULL),
-			ARRAY(SELECT DISTINCT pg_catalog.jsonb_object_keys(was)
-				FROM %[1]s WHERE relation = $1 AND became IS NOT NULL)
-		FROM %[1]s WHERE relation = $1`
-
-	var batch pgx.Batch
-	for i, t := range s.Tables {
-		changes := &s.Tables[i].SavedChanges
-		batch.Queue(fmt.Sprintf(summarySQL, s.table), t.Name).
-			QueryRow(connect.ScanInto(&changes.Inserted, &changes.Deleted, &changes.Updated, &changes.UpdatedColumns))
-	}
-	return conn.SendBatch(ctx, &batch).Close()
+// countSavedWrites follows each statement. It does nothing unless saveStatement has preceded that.
+func (s *saver) countSavedWrites(ctx context.Context, tx *pgx.Conn) error {
+	found := s.found
+	s.found = nil
+	return found.AddWrites(ctx, tx, s.savedWrites)
 }
 
 // queryScript runs statements in one round trip, and returns the first row of each result by the names of its columns.

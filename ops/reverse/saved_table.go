@@ -5,19 +5,33 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/sql/effects"
 )
 
 // SavedTable is a table whose values the file may overwrite, delete or drop.
 type SavedTable struct {
-	Name         string
-	NameAfter    string // empty if the file drops it
-	Columns      []SavedColumn
-	IsWritten    bool // otherwise the file only drops it, or some of its columns
-	BlocksReads  bool // the file itself does that
+	Name          string
+	NameAfter     string // empty if the file drops it
+	Columns       []SavedColumn
+	HasPrimaryKey bool
+	IsWritten     bool // otherwise the file only drops it, or some of its columns
+	BlocksReads   bool // the file itself does that
+	Method        savingMethod
+	MayGetRows    bool  // the saver then searches the table for them
+	Bytes         int64 // at the last check
+
 	Triggers     []Trigger
 	ForeignKeys  []ForeignKey // from and to this table
-	SavedChanges              // the real run sets these
+	UniqueKeys   []UniqueKey
+	SavedChanges // the real run sets these
 }
+
+type savingMethod int
+
+const (
+	byCopy      savingMethod = iota // the saver locks and copies the whole table
+	byStatement                     // it copies the rows that a statement is about to change
+)
 
 type SavedColumn struct {
 	Name       string
@@ -26,6 +40,19 @@ type SavedColumn struct {
 	IsKey      bool
 	HasDefault bool
 	IsRequired bool
+	IsSkipped  bool // no statement changes it
+}
+
+// UniqueKey is a unique index on plain columns.
+type UniqueKey struct {
+	Columns []string
+	Rule
+}
+
+// Rule identifies a constraint or an index.
+type Rule struct {
+	ObjectKey   string
+	ReturnsLast bool // the file has dropped it, so PostgreSQL does not check it while the values return
 }
 
 // Trigger is disabled while the values return.
@@ -35,6 +62,7 @@ type ForeignKey struct {
 	Table, ReferencedTable     string
 	Columns, ReferencedColumns []string
 	OnDelete                   string // pg_constraint.confdeltype
+	Rule
 }
 
 // SavedSequence is a sequence that the file drops.
@@ -46,10 +74,37 @@ type SavedSequence struct {
 
 // ListTableKeys returns the saved tables with their schemas, without quotes.
 func (r *Reverse) ListTableKeys() []string {
-	return ops.Map(r.Tables, func(t SavedTable) string { return strings.ReplaceAll(t.Name, `"`, "") })
+	return ops.Map(r.Tables, SavedTable.FormatKey)
 }
 
+// FormatKey returns the table with its schema, without quotes.
+func (s SavedTable) FormatKey() string { return strings.ReplaceAll(s.Name, `"`, "") }
+
 func (s SavedTable) isDropped() bool { return s.NameAfter == "" }
+
+// IsCopied reports whether the saving locks the whole table.
+func (s SavedTable) IsCopied() bool { return s.Method == byCopy }
+
+func (s SavedTable) findColumn(name string) SavedColumn {
+	column, _ := ops.Find(s.Columns, func(c SavedColumn) bool { return c.Name == name })
+	return column
+}
+
+// survive reports whether the file keeps all these columns, and none of them is generated.
+func (s SavedTable) survive(columns []string) bool {
+	return !slices.ContainsFunc(columns, func(name string) bool { return s.findColumn(name).NameAfter == "" })
+}
+
+func (s *SavedTable) markReturningRules(createdKeys []string) {
+	s.ForeignKeys = slices.Clone(s.ForeignKeys)
+	for i, key := range s.ForeignKeys {
+		s.ForeignKeys[i].ReturnsLast = slices.Contains(createdKeys, key.ObjectKey)
+	}
+	s.UniqueKeys = slices.Clone(s.UniqueKeys)
+	for i, key := range s.UniqueKeys {
+		s.UniqueKeys[i].ReturnsLast = slices.Contains(createdKeys, key.ObjectKey)
+	}
+}
 
 func (s SavedTable) listKey() []SavedColumn {
 	return ops.Filter(s.Columns, func(c SavedColumn) bool { return c.IsKey })
@@ -64,25 +119,31 @@ func (s SavedTable) listSurvivingColumns() []SavedColumn {
 }
 
 // addTable plans to save a table of file.Before.
-func (r *Reverse) addTable(file File, table *object, isWritten bool) error {
+func (r *Reverse) addTable(file fileWrites, table *object, isWritten bool, method savingMethod) error {
 	later := file.After.mapByID()
 	saved := SavedTable{
 		Name:        table.Facts.Table,
 		IsWritten:   isWritten,
 		BlocksReads: later[table.ID] == nil || slices.Contains(file.ExclusiveTables, table.OID),
+		Method:      method,
 		ForeignKeys: listForeignKeys(file.Before, table),
 	}
+	key := chooseKey(file.Before, table, nil)
 	if after := later[table.ID]; after != nil {
 		saved.NameAfter = after.Facts.Table
+		key = chooseKey(file.Before, table, later)
+	}
+	saved.HasPrimaryKey = key.isPrimary
+	for _, index := range listUniqueIndexes(file.Before, table) {
+		saved.UniqueKeys = append(saved.UniqueKeys, UniqueKey{index.columns, Rule{ObjectKey: index.objectKey}})
 	}
 
 	columns := listColumns(file.Before, table.OID)
-	key := chooseKey(file.Before, table, columns, later)
 	for _, c := range ops.Filter(columns, func(c *object) bool { return !c.Facts.IsGenerated }) {
 		column := SavedColumn{
 			Name:       c.Name,
 			Type:       c.Facts.Type,
-			IsKey:      slices.Contains(key, c.Number),
+			IsKey:      slices.Contains(key.columns, c.Name),
 			HasDefault: c.Facts.DefaultSQL != "",
 			IsRequired: c.Facts.IsRequired,
 		}
@@ -96,11 +157,15 @@ func (r *Reverse) addTable(file File, table *object, isWritten bool) error {
 		return o.Kind == kindEnumValue && later[o.ID] != nil && later[o.ID].Name != o.Name
 	}
 	switch {
-	case !saved.isDropped() && len(key) == 0:
+	case !saved.isDropped() && len(key.columns) == 0:
 		return newReason("It changes values of %s, which has no key that the file keeps.", describeName(saved.Name))
 	case isWritten && len(file.Before.list(renamesValue)) > 0:
 		return newReason("It renames the value of an enum, and also writes rows.")
 	}
+	file.skipUnassignedColumns(&saved)
+	saved.MayGetRows = method == byStatement && slices.ContainsFunc(file.all, func(e effects.Effect) bool {
+		return e.Is(effects.Insert) && isOfTable(e, saved.Name, saved.NameAfter)
+	})
 	r.Tables = append(r.Tables, saved)
 	return nil
 }
@@ -109,16 +174,36 @@ func listColumns(reading Reading, table uint32) []*object {
 	return reading.list(func(o *object) bool { return o.OID == table && o.Number > 0 })
 }
 
-// chooseKey returns the numbers of the columns that identify a row before and after the file, or none.
-func chooseKey(before Reading, table *object, columns []*object, later map[string]*object) (key []int) {
-	isUnusable := func(number int) bool {
-		c, _ := ops.Find(columns, func(c *object) bool { return c.Number == number })
-		return !c.Facts.IsRequired || c.Facts.IsGenerated || later[c.ID] == nil
+type uniqueIndex struct {
+	objectKey string
+	isPrimary bool
+	columns   []string
+	objects   []*object // of the columns
+}
+
+func listUniqueIndexes(reading Reading, table *object) []uniqueIndex {
+	columns := listColumns(reading, table.OID)
+	indexes := reading.list(func(o *object) bool { return o.Facts.TableOID == table.OID && o.Facts.IsUnique })
+	return ops.Map(indexes, func(o *object) uniqueIndex {
+		index := uniqueIndex{objectKey: o.Key, isPrimary: o.Facts.IsPrimary}
+		for _, number := range o.Facts.Numbers {
+			c, _ := ops.Find(columns, func(c *object) bool { return c.Number == number })
+			index.columns = append(index.columns, c.Name)
+			index.objects = append(index.objects, c)
+		}
+		return index
+	})
+}
+
+// chooseKey returns an index that identifies a row, or one without columns. They must be in later, unless that is nil.
+func chooseKey(reading Reading, table *object, later map[string]*object) (key uniqueIndex) {
+	isUnusable := func(c *object) bool {
+		return !c.Facts.IsRequired || c.Facts.IsGenerated || (later != nil && later[c.ID] == nil)
 	}
 
-	for _, o := range before.list(func(o *object) bool { return o.Facts.TableOID == table.OID && o.Facts.IsUnique }) {
-		if (key == nil || o.Facts.IsPrimary) && !slices.ContainsFunc(o.Facts.Numbers, isUnusable) {
-			key = o.Facts.Numbers
+	for _, index := range listUniqueIndexes(reading, table) {
+		if (key.columns == nil || index.isPrimary) && !slices.ContainsFunc(index.objects, isUnusable) {
+			key = index
 		}
 	}
 	return key
@@ -141,7 +226,7 @@ func listForeignKeys(before Reading, table *object) []ForeignKey {
 		return o.Facts.ReferencedOID == table.OID || (o.Facts.ReferencedOID != 0 && o.Facts.TableOID == table.OID)
 	})
 	return ops.Map(constraints, func(o *object) ForeignKey {
-		key := ForeignKey{OnDelete: o.Facts.OnDelete}
+		key := ForeignKey{OnDelete: o.Facts.OnDelete, Rule: Rule{ObjectKey: o.Key}}
 		key.Table, key.Columns = findColumns(o.Facts.TableOID, o.Facts.Numbers)
 		key.ReferencedTable, key.ReferencedColumns = findColumns(o.Facts.ReferencedOID, o.Facts.ReferencedNumbers)
 		return key

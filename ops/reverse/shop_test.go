@@ -2,9 +2,11 @@ package reverse_test
 
 import (
 	"cmp"
+	"context"
 	_ "embed"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/url"
 	"os"
 	"os/exec"
@@ -13,6 +15,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -24,6 +28,7 @@ import (
 	"github.com/dbbot/dbbot/ops/reverse"
 	"github.com/dbbot/dbbot/ops/review"
 	"github.com/dbbot/dbbot/ops/review/rehearse"
+	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/tablerows"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
@@ -47,6 +52,7 @@ type shop struct {
 	upSteps   []migrate.Step
 
 	onPhase     func(phase string)
+	afterSaving func() // the rows of a statement; may be nil
 	earlierWait apply.Wait
 }
 
@@ -138,6 +144,25 @@ func (s *shop) runSteps(steps []apply.PreparedStep) error {
 	return err
 }
 
+// observer lets a test write between the saving of a statement's rows and that statement.
+type observer struct {
+	*reverse.Recorder
+	afterSaving func()
+}
+
+func (o observer) BeforeStatement(ctx context.Context, tx *pgx.Conn, resetSQL string, i int, s script.Statement) error {
+	err := o.Recorder.BeforeStatement(ctx, tx, resetSQL, i, s)
+	if o.afterSaving != nil {
+		o.afterSaving()
+	}
+	return err
+}
+
+// removeFiles empties the folder, whose files must not be applied.
+func (s *shop) removeFiles() {
+	s.folder.Dir = s.t.TempDir()
+}
+
 // apply runs the rehearsed files. It returns why they cannot be undone, or "".
 func (s *shop) apply(set reverse.Set) (reason string) {
 	s.t.Helper()
@@ -145,7 +170,7 @@ func (s *shop) apply(set reverse.Set) (reason string) {
 	s.recorders = reverse.NewRecorders(set, int64(s.requests+1), time.Now())
 	for i, recorder := range s.recorders {
 		if recorder != nil {
-			steps[i].Observer = recorder
+			steps[i].Observer = observer{recorder, s.afterSaving}
 		}
 	}
 	testkit.FailOnError(s.t, s.runSteps(steps))
@@ -220,6 +245,26 @@ func (s *shop) undo(values map[string]string) reverse.LaterWrites {
 	return since
 }
 
+// readUnreturned returns the rows that the last undo has left out.
+func (s *shop) readUnreturned() (counts []reverse.Count) {
+	s.t.Helper()
+	read := reverse.ReadUnreturnedRows(s.listReversesNewestFirst())
+	_, err := s.service.RunReadOnly(s.t.Context(), "shop", tablerows.StoreResult(&counts, read))
+	testkit.FailOnError(s.t, err)
+	return counts
+}
+
+// listUnreturnedKeys returns all those rows as "orders 7", from the query that people can run.
+func (s *shop) listUnreturnedKeys() []string {
+	s.t.Helper()
+	sql := reverse.JoinValueQueries(s.readUnreturned())
+	if sql == "" {
+		return nil
+	}
+	const keysSQL = `SELECT string_agg(DISTINCT "table" || ' ' || key, ';') FROM (%s) shown`
+	return strings.Split(clustertest.QueryText(s.t, s.url, fmt.Sprintf(keysSQL, sql)), ";")
+}
+
 // describe returns the lines of pg_dump and the rows. They are sorted, because the order of columns may differ.
 func (s *shop) describe(databaseURL string) (lines []string) {
 	s.t.Helper()
@@ -251,6 +296,14 @@ func (s *shop) describe(databaseURL string) (lines []string) {
 
 func (s *shop) expectTwin() {
 	s.t.Helper()
+	for line, count := range s.compareWithTwin() {
+		s.t.Errorf("%+d compared with the twin: %s", count, line)
+	}
+}
+
+// compareWithTwin returns how much more often each differing line is in the database than in its twin.
+func (s *shop) compareWithTwin() map[string]int {
+	s.t.Helper()
 	counts := map[string]int{}
 	for _, line := range s.describe(s.url) {
 		counts[line]++
@@ -258,10 +311,6 @@ func (s *shop) expectTwin() {
 	for _, line := range s.describe(s.twinURL) {
 		counts[line]--
 	}
-
-	for line, count := range counts {
-		if count != 0 {
-			s.t.Errorf("%+d compared with the twin: %s", count, line)
-		}
-	}
+	maps.DeleteFunc(counts, func(_ string, count int) bool { return count == 0 })
+	return counts
 }

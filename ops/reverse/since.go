@@ -20,16 +20,24 @@ const countTimeoutSQL = "SET LOCAL statement_timeout = '5s'"
 // LaterWrites says what the application has written since some files ran.
 type LaterWrites struct {
 	Destroyed []Count // in new tables and columns, which the undo drops
+	Removed   []Count // what the files had written there, or into other tables, and what is gone since
 	Kept      []Count // later edits and deletions of saved rows
+	Taken     []Count // saved rows whose unique values other rows have now
 	NewRows   []Count // they have no saved value for a dropped column
 	Orphans   []Count // saved rows that refer to rows which were deleted since
 }
+
+// ListUnreturned returns the saved rows that the undo will not return whole.
+func (l LaterWrites) ListUnreturned() []Count { return slices.Concat(l.Kept, l.Taken, l.Orphans) }
 
 // Count is a number of rows that is not zero.
 type Count struct {
 	Table, Column string // for people; Column may be empty
 	Rows          int64
 	IsUnknown     bool // PostgreSQL could not count them in time
+
+	Keys      []string // of the first saved rows; empty if keys may say something about people
+	ValuesSQL string   // selects the old, migrated and present values of saved rows; see JoinValueQueries
 
 	Label      string // of a column of NewRows
 	HasDefault bool
@@ -47,10 +55,8 @@ func ReadLaterWrites(
 			return LaterWrites{}, err
 		}
 
-		ids := joinMapped(reverses, ", ", func(r *Reverse) string { return ops.QuoteLiteral(r.TransactionID) })
-		c := &counter{tx: tx, isLaterSQL: "t.xmin::text NOT IN (" + ids + ")"}
-		settingsSQL := connect.TransactionSettingsSQL(textSettings)
-		if err := connect.ExecScript(ctx, tx, settingsSQL, countTimeoutSQL); err != nil {
+		c := &counter{tx: tx, reverses: reverses}
+		if err := c.begin(ctx); err != nil {
 			return LaterWrites{}, err
 		}
 
@@ -58,6 +64,9 @@ func ReadLaterWrites(
 			c.countAdditions(ctx, r)
 			for _, t := range r.Tables {
 				c.countSavedRows(ctx, r, t)
+				c.countRemovedRows(ctx, r, t)
+				c.countNewRows(ctx, r, t)
+				c.countTakenValues(ctx, r, t)
 				c.countOrphans(ctx, r, t)
 			}
 		}
@@ -128,66 +137,102 @@ func FindRemainingDifference(
 }
 
 type counter struct {
-	tx         *pgx.Conn
-	isLaterSQL string // t was written after the files
-	since      LaterWrites
-	err        error
+	tx       *pgx.Conn
+	reverses []*Reverse
+	since    LaterWrites
+
+	isAfterUndo bool
+	err         error
 }
 
-// count appends found with the number of rows of fromSQL, unless that is zero. A later file may have renamed a table.
-func (c *counter) count(ctx context.Context, counts *[]Count, found Count, fromSQL string) {
+func (c *counter) begin(ctx context.Context) error {
+	return connect.ExecScript(ctx, c.tx, connect.TransactionSettingsSQL(textSettings), countTimeoutSQL)
+}
+
+func (c *counter) listTransactions() []string {
+	return ops.Map(c.reverses, func(r *Reverse) string { return r.TransactionID })
+}
+
+// buildIsLaterSQL returns a condition: the row was written after the files.
+func (c *counter) buildIsLaterSQL(alias string) string {
+	return buildIsLaterSQL(alias, c.listTransactions())
+}
+
+// tryQuery reports whether a query has succeeded. It may reach the time limit, or miss a table that was renamed later.
+func (c *counter) tryQuery(ctx context.Context, sql string, values ...any) bool {
 	if c.err != nil {
-		return
+		return false
 	}
 
 	var batch pgx.Batch
 	batch.Queue("SAVEPOINT dbbot_count")
-	batch.Queue("SELECT /* dbbot */ count(*) FROM " + fromSQL).QueryRow(connect.ScanInto(&found.Rows))
-	if err := c.tx.SendBatch(ctx, &batch).Close(); err != nil {
-		found.IsUnknown = true
+	batch.Queue(connect.MarkOwnQuery(sql)).QueryRow(connect.ScanInto(values...))
+	err := c.tx.SendBatch(ctx, &batch).Close()
+	if err != nil {
 		c.err = connect.ExecScript(ctx, c.tx, "ROLLBACK TO dbbot_count")
 	}
+	return err == nil
+}
+
+// count appends found with the number of rows of fromSQL, unless that is zero.
+func (c *counter) count(ctx context.Context, counts *[]Count, found Count, fromSQL string) {
+	found.IsUnknown = !c.tryQuery(ctx, "SELECT count(*) FROM "+fromSQL, &found.Rows)
+	appendCount(counts, found)
+}
+
+func appendCount(counts *[]Count, found Count) {
 	if found.Rows > 0 || found.IsUnknown {
 		*counts = append(*counts, found)
 	}
 }
 
-// hasOwnValueSQL takes a column. It is false for the value that ADD COLUMN has given all rows.
-const hasOwnValueSQL = `CASE WHEN initial IS NULL THEN num_nonnulls(t.%[1]s) > 0
-	ELSE num_nulls(t.%[1]s) > 0 OR concat(t.%[1]s) <> initial END`
-
-func (c *counter) countAdditions(ctx context.Context, r *Reverse) {
-	const initialSQL = `(SELECT (attmissingval::text::text[])[1] AS initial FROM pg_attribute
-		WHERE attrelid = %s::regclass AND quote_ident(attname) = %s) added`
-
-	for _, a := range r.Additions {
-		fromSQL := "ONLY " + a.Table + " t WHERE " + c.isLaterSQL
-		if a.Column != "" {
-			fromSQL = fmt.Sprintf(initialSQL, ops.QuoteLiteral(a.Table), ops.QuoteLiteral(a.Column)) +
-				", " + a.Table + " t WHERE " + c.isLaterSQL + " AND " + fmt.Sprintf(hasOwnValueSQL, a.Column)
-		}
-		c.count(ctx, &c.since.Destroyed, Count{Table: describeName(a.Table), Column: describeName(a.Column)}, fromSQL)
-	}
-}
-
+// countSavedRows counts the rows that the undo leaves as they are.
 func (c *counter) countSavedRows(ctx context.Context, r *Reverse, t SavedTable) {
-	if t.isDropped() {
+	if t.isDropped() || !t.IsWritten || !t.hasSavedRows() {
 		return
 	}
 
-	hasKeySQL := joinMapped(t.listKey(), " AND ", func(column SavedColumn) string {
-		return buildTextSQL(column.NameAfter) + " = k.key ->> " + column.buildFieldSQL()
-	})
-	if t.IsWritten {
-		isEditedSQL := joinMapped(t.listSurvivingColumns(), " OR ", func(column SavedColumn) string {
-			return fmt.Sprintf("(k.became ? %s AND %s IS DISTINCT FROM k.became ->> %[1]s)",
-				column.buildFieldSQL(), buildTextSQL(column.NameAfter))
-		})
-		const keptSQL = `%s k LEFT JOIN ONLY %s t ON %s WHERE %s AND CASE
-			WHEN t.xmin IS NULL THEN k.was IS NOT NULL AND k.became <> '{}'
-			ELSE (%s AND (k.became IS NULL OR %s)) OR (k.was IS NULL AND (%s)) END`
-		c.count(ctx, &c.since.Kept, Count{Table: describeName(t.Name)}, fmt.Sprintf(keptSQL,
-			r.UndoTable, t.NameAfter, hasKeySQL, t.buildIsSavedSQL(), c.isLaterSQL, isEditedSQL, c.buildIsUsedSQL(t)))
+	const keptSQL = `%s k LEFT JOIN ONLY %s t ON %s WHERE %s AND CASE
+		WHEN t.xmin IS NULL THEN k.was IS NOT NULL AND k.became <> '{}'
+		ELSE (%s AND (k.became IS NULL OR NOT (%s) OR (k.was IS NULL AND NOT (%s)))) OR (k.was IS NULL AND (%s)) END`
+
+	whole := t
+	whole.TimeColumns = nil // an inserted row stays after any edit
+	c.nameRows(ctx, &c.since.Kept, Count{}, r, t, fmt.Sprintf(keptSQL,
+		r.UndoTable, t.NameAfter, t.buildKeyMatchSQL("t", getNameAfter), t.buildIsSavedSQL(), c.buildIsLaterSQL("t"),
+		t.buildMatchesSQL(t.listUpdatedColumns(), getNameAfter, "became"),
+		whole.buildMatchesSQL(t.listSurvivingColumns(), getNameAfter, "became"), c.buildIsUsedSQL(t)))
+}
+
+// buildIsUsedSQL returns whether a later row refers to t.
+func (c *counter) buildIsUsedSQL(t SavedTable) string {
+	conditions := []string{"false"}
+	for _, key := range t.ForeignKeys {
+		if key.ReferencedTable == t.Name && t.Inserted > 0 {
+			conditions = append(conditions, fmt.Sprintf("EXISTS (SELECT FROM %s c WHERE %s AND %s)",
+				key.Table, key.buildMatchSQL("c", "t"), c.buildIsLaterSQL("c")))
+		}
+	}
+	return strings.Join(conditions, " OR ")
+}
+
+// countRemovedRows counts the inserted rows that are gone. Their old form may return, unless the files have only added.
+func (c *counter) countRemovedRows(ctx context.Context, r *Reverse, t SavedTable) {
+	returnsValues := func(r *Reverse) bool {
+		return slices.ContainsFunc(r.Tables, func(t SavedTable) bool { return t.Deleted+t.Updated > 0 })
+	}
+	if t.Inserted == 0 || !slices.ContainsFunc(c.reverses, returnsValues) {
+		return
+	}
+
+	const removedSQL = "%s k WHERE %s AND k.was IS NULL AND NOT EXISTS (SELECT FROM ONLY %s t WHERE %s)"
+	c.count(ctx, &c.since.Removed, Count{Table: describeName(t.Name)},
+		fmt.Sprintf(removedSQL, r.UndoTable, t.buildIsSavedSQL(), t.NameAfter, t.buildKeyMatchSQL("t", getNameAfter)))
+}
+
+func (c *counter) countNewRows(ctx context.Context, r *Reverse, t SavedTable) {
+	if t.isDropped() {
+		return
 	}
 
 	for _, column := range t.listDroppedColumns() {
@@ -199,42 +244,65 @@ func (c *counter) countSavedRows(ctx context.Context, r *Reverse, t SavedTable) 
 			IsRequired: column.IsRequired,
 		}
 		const newSQL = "ONLY %s t WHERE %s AND NOT EXISTS (SELECT FROM %s k WHERE %s AND %s)"
-		c.count(ctx, &c.since.NewRows, found,
-			fmt.Sprintf(newSQL, t.NameAfter, c.isLaterSQL, r.UndoTable, t.buildIsSavedSQL(), hasKeySQL))
+		c.count(ctx, &c.since.NewRows, found, fmt.Sprintf(newSQL, t.NameAfter, c.buildIsLaterSQL("t"),
+			r.UndoTable, t.buildIsSavedSQL(), t.buildKeyMatchSQL("t", getNameAfter)))
 	}
 }
 
-// buildIsUsedSQL returns whether a later row refers to t.
-func (c *counter) buildIsUsedSQL(t SavedTable) string {
-	conditions := []string{"false"}
-	for _, key := range t.ForeignKeys {
-		if key.ReferencedTable == t.Name && t.Inserted > 0 {
-			isLaterSQL := strings.Replace(c.isLaterSQL, "t.", "c.", 1)
-			conditions = append(conditions, fmt.Sprintf("EXISTS (SELECT FROM %s c WHERE %s AND %s)",
-				key.Table, key.buildMatchSQL("c", "t"), isLaterSQL))
+func buildOldValueSQL(c SavedColumn) string { return c.buildValueSQL("was") }
+
+// countTakenValues sees only unique keys whose values were all saved. The result of the undo names any others.
+func (c *counter) countTakenValues(ctx context.Context, r *Reverse, t SavedTable) {
+	var searches []string
+	for _, key := range t.UniqueKeys {
+		if t.IsWritten && t.Deleted+t.Updated > 0 && t.survive(key.Columns) {
+			isTakenSQL := t.buildIsTakenSQL(key, t.NameAfter, getNameAfter, buildOldValueSQL, c.listTransactions())
+			searches = append(searches,
+				fmt.Sprintf("SELECT k.ctid FROM %s k WHERE %s AND %s", r.UndoTable, t.buildIsSavedSQL(), isTakenSQL))
 		}
 	}
-	return strings.Join(conditions, " OR ")
+
+	if len(searches) > 0 {
+		fromSQL := r.UndoTable + " k WHERE k.ctid IN (" + strings.Join(searches, " UNION ") + ")"
+		c.nameRows(ctx, &c.since.Taken, Count{}, r, t, fromSQL)
+	}
 }
 
-// countOrphans omits the references to tables that return with the same reverse.
+// countOrphans omits the references to rows that return with the same undo.
 func (c *counter) countOrphans(ctx context.Context, r *Reverse, t SavedTable) {
-	for _, key := range t.listReturningKeys() {
-		isDroppedParent := func(t SavedTable) bool { return t.Name == key.ReferencedTable && t.isDropped() }
-		if slices.ContainsFunc(r.Tables, isDroppedParent) {
+	for _, key := range t.ForeignKeys {
+		isReturning := slices.ContainsFunc(t.listReturningKeys(), func(k ForeignKey) bool { return k.Rule == key.Rule })
+		isOfSavedRows := key.Table == t.Name && key.ReferencedTable != "" && t.IsWritten && t.survive(key.Columns)
+		if t.Deleted+t.Updated == 0 || !(isReturning || isOfSavedRows) {
 			continue
 		}
 
-		var conditions, matches []string
-		for i, name := range key.Columns {
-			column, _ := ops.Find(t.Columns, func(column SavedColumn) bool { return column.Name == name })
-			conditions = append(conditions, "k.was ->> "+column.buildFieldSQL()+" IS NOT NULL")
-			matches = append(matches, "p."+key.ReferencedColumns[i]+" = "+column.buildValueSQL("was"))
+		if fromSQL := c.buildOrphansSQL(r, t, key); fromSQL != "" {
+			c.nameRows(ctx, &c.since.Orphans, Count{IsDeleted: t.leavesOutOrphans(key)}, r, t, fromSQL)
 		}
-		found := Count{Table: describeName(t.Name), IsDeleted: key.OnDelete == onDeleteCascade}
-		const orphansSQL = "%s k WHERE %s AND %s AND NOT EXISTS (SELECT FROM %s p WHERE %s)"
-		c.count(ctx, &c.since.Orphans, found, fmt.Sprintf(orphansSQL,
-			r.UndoTable, t.buildIsSavedSQL(), strings.Join(conditions, " AND "), key.ReferencedTable,
-			strings.Join(matches, " AND ")))
 	}
+}
+
+// buildOrphansSQL returns "" if the whole parent returns.
+func (c *counter) buildOrphansSQL(r *Reverse, t SavedTable, key ForeignKey) string {
+	isOrphanSQL := t.buildIsOrphanSQL(key, buildOldValueSQL)
+	sql := fmt.Sprintf("%s k WHERE %s AND %s", r.UndoTable, t.buildIsSavedSQL(), isOrphanSQL)
+	for _, other := range c.reverses {
+		parent, isSaved := ops.Find(other.Tables, func(t SavedTable) bool { return t.Name == key.ReferencedTable })
+		if !isSaved {
+			continue
+		}
+		if !parent.survive(key.ReferencedColumns) {
+			return ""
+		}
+
+		selectValues := func(alias string, columns []string) string {
+			return joinMapped(columns, ", ", func(name string) string {
+				return alias + ".was ->> " + ops.QuoteLiteral(ops.UnquoteName(name))
+			})
+		}
+		sql += fmt.Sprintf(" AND NOT EXISTS (SELECT FROM %s p WHERE p.relation = %s AND (%s) = (%s))", other.UndoTable,
+			ops.QuoteLiteral(parent.Name), selectValues("p", key.ReferencedColumns), selectValues("k", key.Columns))
+	}
+	return sql
 }

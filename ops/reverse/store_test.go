@@ -1,7 +1,10 @@
 package reverse_test
 
 import (
+	"encoding/json"
 	"fmt"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -10,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/ops/tablerows"
 	"github.com/dbbot/dbbot/ops/task"
 	"github.com/dbbot/dbbot/ops/testkit"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/tasktest"
 )
 
@@ -67,4 +71,36 @@ func TestStoredReverseExpiresWithItsSavedRows(t *testing.T) {
 	if run := readStoredRun(t, tablerows.UndoTTL+time.Minute); len(run.Files) > 0 {
 		t.Errorf("run = %+v, want none", run)
 	}
+}
+
+// Version 0.19 stored these fields, and created neither a view nor a replica identity for the saved rows.
+const fieldsOfVersion19 = `First Last Tables Sequences Additions ReplacesEnum FilledTables MayWrite
+	ChangedKeys AddedKeys CreatedKeys Before After UndoTable TransactionID Table Column Name NameAfter Columns
+	IsWritten BlocksReads Triggers ForeignKeys Inserted Deleted Updated UpdatedColumns Type IsKey HasDefault
+	IsRequired EnableSQL ReferencedTable ReferencedColumns OnDelete IsIdentity NextValue`
+
+func TestReverseOfVersion19ReturnsItsValues(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, "")
+	s.migrate(`UPDATE orders SET total = 0 WHERE id < 9; DROP TABLE notes;
+		CREATE TABLE emails AS SELECT email FROM customers`)
+
+	stored := s.listReversesNewestFirst()[0]
+	encoded, err := json.Marshal(stored)
+	testkit.FailOnError(t, err)
+	encoded = regexp.MustCompile(`"\w+":`).ReplaceAllFunc(encoded, func(field []byte) []byte {
+		if slices.Contains(strings.Fields(fieldsOfVersion19), strings.Trim(string(field), `":`)) {
+			return field
+		}
+		return []byte(`"unknown":`)
+	})
+	*stored = reverse.Reverse{}
+	testkit.FailOnError(t, json.Unmarshal(encoded, stored))
+	clustertest.Exec(t, s.url, "DROP VIEW "+tablerows.NameValuesView(stored.UndoTable),
+		"ALTER TABLE "+stored.UndoTable+" REPLICA IDENTITY DEFAULT")
+
+	if got := describeSince(s.undo(nil)); got != "removed unknown emails" {
+		t.Errorf("counted %q, want that removals from emails are unknown", got)
+	}
+	s.expectTwin()
 }

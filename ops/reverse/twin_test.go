@@ -3,6 +3,9 @@ package reverse_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -56,33 +59,120 @@ func drawStatements(random *rand.Rand, all []string, count int) (drawn []string)
 	return drawn
 }
 
-func TestUndoAfterRandomChangesAndWritesEqualsTheTwin(t *testing.T) {
+func drawFiles(random *rand.Rand, all []string) []string {
+	changes := drawStatements(random, all, 2+random.IntN(6))
+	split := 1 + random.IntN(len(changes))
+	files := []string{strings.Join(changes[:split], "\n")}
+	if split < len(changes) {
+		files = append(files, strings.Join(changes[split:], "\n"))
+	}
+	return files
+}
+
+func runSeeds(t *testing.T, allCount uint64, test func(*testing.T, *rand.Rand)) {
 	t.Parallel()
 	seedCount := uint64(12)
 	if testkit.IsShortened(t) {
 		seedCount = 1
 	} else if clustertest.WantsAllTests() {
-		seedCount = 100
+		seedCount = allCount
 	}
 
 	for seed := range seedCount {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
-			random := rand.New(rand.NewPCG(seed, 0))
-			changes := drawStatements(random, randomChanges, 2+random.IntN(6))
-			split := 1 + random.IntN(len(changes))
-			files := []string{strings.Join(changes[:split], "\n")}
-			if split < len(changes) {
-				files = append(files, strings.Join(changes[split:], "\n"))
-			}
-			writes := strings.Join(drawStatements(random, randomWrites, random.IntN(len(randomWrites))), "\n")
-			t.Logf("files: %q\nwrites: %s", files, writes)
-
-			s := newShop(t, "")
-			s.migrate(files...)
-			s.write(writes)
-			s.undo(nil)
-			s.expectTwin()
+			test(t, rand.New(rand.NewPCG(seed, 0)))
 		})
 	}
+}
+
+func TestUndoAfterRandomChangesAndWritesEqualsTheTwin(t *testing.T) {
+	runSeeds(t, 100, func(t *testing.T, random *rand.Rand) {
+		files := drawFiles(random, randomChanges)
+		writes := strings.Join(drawStatements(random, randomWrites, random.IntN(len(randomWrites))), "\n")
+		t.Logf("files: %q\nwrites: %s", files, writes)
+
+		s := newShop(t, "")
+		s.migrate(files...)
+		s.write(writes)
+		s.undo(nil)
+		s.expectTwin()
+	})
+}
+
+// conflictingChanges change the rows to which conflictingWrites then write.
+var conflictingChanges = []string{
+	"UPDATE orders SET total = total * 100, weight = weight * 1000 WHERE id <= %[1]d * 4",
+	"UPDATE orders SET customer_id = 6 WHERE id = 20 + %[1]d",
+	"UPDATE customers SET email = 'x' || email WHERE id BETWEEN %[1]d AND 5",
+	"DELETE FROM customers WHERE id BETWEEN 11 AND 10 + %[1]d",
+	"DELETE FROM orders WHERE id BETWEEN 40 AND 40 + %[1]d",
+	"DO $$ BEGIN UPDATE notes SET body = upper(body) WHERE id <= %[1]d; END $$",
+	"INSERT INTO customers (id, email) VALUES (900 + %[1]d, 'seed')",
+	"ALTER TABLE orders DROP details",
+	"ALTER TABLE notes DROP reply_to",
+	"ALTER TABLE labels DROP CONSTRAINT labels_name_key; DELETE FROM labels WHERE id <= %[1]d",
+	`CREATE TABLE tags (customer_id int, name text);
+		INSERT INTO tags SELECT id, unnest(tags) FROM customers; ALTER TABLE customers DROP tags`,
+}
+
+// conflictingWrites each write one row. A second statement is the write in the twin, if that differs.
+var conflictingWrites = []string{
+	"UPDATE orders SET total = total + 1 WHERE id = %[1]d * 2",
+	"UPDATE orders SET weight = weight + 1 WHERE id = %[1]d * 3",
+	"UPDATE orders SET state = 'paid' WHERE id = %[1]d * 4",
+	"UPDATE customers SET is_blocked = NOT is_blocked WHERE id = %[1]d",
+	"UPDATE notes SET body = body || '!' WHERE id = %[1]d",
+	"DELETE FROM orders WHERE id = %[1]d",
+	"DELETE FROM customers WHERE id = 1 + %[1]d",
+	"INSERT INTO customers (id, email) SELECT 1000, e FROM concat(%[1]d, '@example.com') e " +
+		"WHERE e NOT IN (SELECT email FROM customers)",
+	"INSERT INTO customers (id, email) SELECT 1001, e FROM concat(10 + %[1]d, '@example.com') e " +
+		"WHERE e NOT IN (SELECT email FROM customers)",
+	"INSERT INTO labels SELECT 1000, %[1]d WHERE %[1]d NOT IN (SELECT name FROM labels)",
+	"DELETE FROM tags WHERE customer_id = 15 + %[1]d AND name = 'a'" +
+		"\nUPDATE customers SET tags = array_remove(tags, 'a') WHERE id = 15 + %[1]d",
+}
+
+const labelsSQL = `CREATE TABLE labels (id int PRIMARY KEY, name int UNIQUE);
+	INSERT INTO labels SELECT n, n FROM generate_series(1, 5) n`
+
+var rowLine = regexp.MustCompile(`^(\w+) \{"id": "(\d+)"`)
+
+func TestEachRowEndsAsInTheTwinOrIsNamed(t *testing.T) {
+	runSeeds(t, 200, func(t *testing.T, random *rand.Rand) {
+		files := drawFiles(random, conflictingChanges)
+		s := newShop(t, labelsSQL)
+		s.migrate(files...)
+
+		live := clustertest.Connect(t, s.url)
+		var writes []string
+		for _, write := range drawStatements(random, conflictingWrites, 3+random.IntN(len(conflictingWrites)-2)) {
+			forms := strings.Split(write, "\n")
+			if tag, err := live.Exec(t.Context(), forms[0]); err == nil && tag.RowsAffected() > 0 {
+				clustertest.Exec(t, s.twinURL, forms[len(forms)-1])
+				writes = append(writes, write)
+			}
+		}
+		t.Logf("files: %q\nwrites: %q", files, writes)
+
+		since := s.undo(nil)
+		named := append(s.listUnreturnedKeys(), "customers 1000", "customers 1001", "labels 1000") // not in the twin
+		hadNoCascade := strings.Contains(strings.Join(files, ""), "reply_to")
+		for id := 1; id < 5; id++ {
+			if hadNoCascade && slices.Contains(named, fmt.Sprint("notes ", id)) {
+				named = append(named, fmt.Sprint("notes ", id+1)) // the twin has deleted the reply with its named note
+			}
+		}
+		for line := range s.compareWithTwin() {
+			row := strings.Join(append(rowLine.FindStringSubmatch(line), "", "", "")[1:3], " ")
+			isWarnedOf := len(since.Removed) > 0 && slices.ContainsFunc(writes, func(write string) bool {
+				id, _ := strconv.Atoi(strings.TrimPrefix(row, "customers "))
+				return strings.HasSuffix(write, fmt.Sprintf("WHERE id = 15 + %d;", id-15))
+			})
+			if !slices.Contains(named, row) && !isWarnedOf {
+				t.Errorf("differs from the twin, and is not among %q: %s", named, line)
+			}
+		}
+	})
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // The saved values return through plain SQL, so that approvers read it and the ordinary review rehearses it. The
-// statements keep each value that somebody has changed since.
+// statements leave out each row that somebody has edited since, or that PostgreSQL refuses. Such rows stay saved.
 
 // Choices adapt a reverse to what has happened since its file.
 type Choices struct {
@@ -41,60 +41,98 @@ func (r *Reverse) FormatSQL(choices Choices) string {
 // listRowStatements removes the file's rows twice. They may hold a unique value of a returning row, but rows that
 // refer to them must get their old values first.
 func (r *Reverse) listRowStatements(choices Choices) []string {
-	var disables, enables, removals, inserts, updates, completions []string
+	var disables, enables, removals, refills, inserts, updates, completions, cleanups []string
 	for _, t := range r.Tables {
 		if t.Inserted > 0 {
 			removals = slices.Insert(removals, 0, r.buildRemovalSQL(t))
 		}
-		if t.Deleted > 0 {
+		switch {
+		case t.Deleted > 0 && t.isDropped():
+			refills = append(refills, r.buildInsertSQL(t))
+		case t.Deleted > 0:
 			inserts = append(inserts, r.buildInsertSQL(t))
 		}
-		if t.Updated > 0 {
+		if len(t.listUpdatedColumns()) > 0 {
 			updates = append(updates, r.buildUpdateSQL(t))
 		}
 
-		completing := r.listNewRowUpdates(t, choices.Values)
+		completing := r.listDroppedColumnUpdates(t, choices.Values)
 		if choices.AppliesDeletions {
-			completing = append(completing, ops.Map(t.listReturningKeys(), ForeignKey.buildActionSQL)...)
+			completing = append(completing, ops.Map(t.listReturningKeys(), t.buildActionSQL)...)
 		}
 		completions = append(completions, completing...)
 
-		if t.Inserted+t.Deleted+t.Updated == 0 && len(completing) == 0 {
+		if !t.hasSavedRows() && len(completing) == 0 {
 			continue
 		}
+		cleanups = append(cleanups, r.listCleanups(t, choices)...)
 		for _, trigger := range t.Triggers {
 			disables = append(disables, "ALTER TABLE ONLY "+t.Name+" DISABLE TRIGGER "+trigger.Name)
 			enables = append(enables, "ALTER TABLE ONLY "+t.Name+" "+trigger.EnableSQL+" TRIGGER "+trigger.Name)
 		}
 	}
 
-	writes := slices.Concat(removals, inserts, updates)
+	writes := slices.Concat(removals, refills)
 	if len(inserts)+len(updates) > 0 {
-		writes = append(writes, removals...)
+		writes = slices.Concat(writes, []string{r.buildReturnSQL(append(inserts, updates...))}, removals)
 	}
 	writes = append(writes, completions...)
 	if len(writes) > 0 && len(enables)+len(r.Last) > 0 { // ALTER TABLE refuses a table with a pending check
 		writes = append(writes, runDeferredSQL)
 	}
-	return slices.Concat(disables, writes, enables)
+	if r.StartedAt == "" && len(cleanups) > 0 { // see CreateForMigration
+		disables = append(disables, "ALTER TABLE "+r.UndoTable+" REPLICA IDENTITY FULL")
+	}
+	return slices.Concat(disables, writes, enables, cleanups)
 }
 
-// buildValueSQL converts a saved text back. field is key, was or became.
-func (s SavedColumn) buildValueSQL(field string) string {
-	return fmt.Sprintf("(k.%s ->> %s)::%s", field, s.buildFieldSQL(), s.Type)
-}
+// returnSQL takes the undo table, and statements for its rows k. A refused row gets further passes, because it may
+// need a row that follows it.
+const returnSQL = `-- Returns all rows at once. After a conflict, it tries smaller parts, and skips the refused rows.
+DECLARE
+  dbbot_waiting tid[] := ARRAY(SELECT k.ctid FROM %s k WHERE k.was IS NOT NULL AND k.became IS DISTINCT FROM '{}');
+  dbbot_part tid[];
+  dbbot_refused tid[];
+  dbbot_done int;
+  dbbot_size int;
+BEGIN
+  FOR dbbot_pass IN 1..10 LOOP
+    dbbot_refused := '{}';
+    dbbot_done := 0;
+    dbbot_size := cardinality(dbbot_waiting);
+    WHILE dbbot_done < cardinality(dbbot_waiting) LOOP
+      dbbot_part := dbbot_waiting[dbbot_done + 1 : dbbot_done + dbbot_size];
+      BEGIN
+%s
+        SET CONSTRAINTS ALL IMMEDIATE;
+        dbbot_done := dbbot_done + dbbot_size;
+        dbbot_size := dbbot_size * 2;
+      EXCEPTION WHEN integrity_constraint_violation THEN
+        IF dbbot_size = 1 THEN
+          dbbot_refused := array_append(dbbot_refused, dbbot_part[1]);
+          dbbot_done := dbbot_done + 1;
+        END IF;
+        dbbot_size := greatest(dbbot_size / 2, 1);
+      END;
+    END LOOP;
+    EXIT WHEN cardinality(dbbot_refused) IN (0, cardinality(dbbot_waiting));
+    dbbot_waiting := dbbot_refused;
+  END LOOP;
+END`
 
-// buildIsUntouchedSQL compares texts, because some types have no equality. Both sides use the session's formats.
-func (s SavedColumn) buildIsUntouchedSQL() string {
-	return fmt.Sprintf(`t.%s::text COLLATE "C" IS NOT DISTINCT FROM %s::text`, s.Name, s.buildValueSQL("became"))
-}
-
-func (s SavedTable) buildIsSavedSQL() string { return "k.relation = " + ops.QuoteLiteral(s.Name) }
-
-func (s SavedTable) buildHasKeySQL() string {
-	return joinMapped(s.listKey(), " AND ", func(c SavedColumn) string {
-		return "t." + c.Name + " = " + c.buildValueSQL("key")
+// buildReturnSQL lets PostgreSQL decide which rows can return, by all the rules that the tables have.
+func (r *Reverse) buildReturnSQL(statements []string) string {
+	partSQL := joinMapped(statements, "\n", func(sql string) string {
+		return sql + "\n  AND k.ctid = ANY (dbbot_part);"
 	})
+	return buildBlockSQL(fmt.Sprintf(returnSQL, r.UndoTable, partSQL))
+}
+
+func buildBlockSQL(body string) string {
+	if strings.Contains(body, "$loop$") {
+		return "DO " + ops.QuoteLiteral(body)
+	}
+	return "DO $loop$ " + body + " $loop$"
 }
 
 // buildRemovalSQL keeps a row that was edited, or to which another row refers.
@@ -102,7 +140,7 @@ func (r *Reverse) buildRemovalSQL(t SavedTable) string {
 	conditions := []string{t.buildIsSavedSQL() + " AND k.was IS NULL", t.buildHasKeySQL()}
 	for _, c := range t.listSurvivingColumns() {
 		if !c.IsKey {
-			conditions = append(conditions, c.buildIsUntouchedSQL())
+			conditions = append(conditions, c.buildHasValueSQL(c.Name, "became"))
 		}
 	}
 
@@ -129,11 +167,7 @@ func (r *Reverse) buildRemovalSQL(t SavedTable) string {
 
 // buildLoopSQL repeats a deletion until it finds no row.
 func buildLoopSQL(deleteSQL string) string {
-	body := "BEGIN LOOP\n" + deleteSQL + ";\nEXIT WHEN NOT FOUND; END LOOP; END"
-	if strings.Contains(body, "$loop$") {
-		return "DO " + ops.QuoteLiteral(body)
-	}
-	return "DO $loop$ " + body + " $loop$"
+	return buildBlockSQL("BEGIN LOOP\n" + deleteSQL + ";\nEXIT WHEN NOT FOUND; END LOOP; END")
 }
 
 func (f ForeignKey) buildMatchSQL(alias, referencedAlias string) string {
@@ -157,31 +191,76 @@ FROM %s k WHERE %s AND k.became IS NULL`
 	if t.isDropped() {
 		return sql
 	}
-	return sql + fmt.Sprintf("\n  AND NOT EXISTS (SELECT FROM ONLY %s t WHERE %s)", t.Name, t.buildHasKeySQL())
+	sql += fmt.Sprintf("\n  AND NOT EXISTS (SELECT FROM ONLY %s t WHERE %s)", t.Name, t.buildHasKeySQL())
+	return sql + r.buildLastRulesSQL(t, func(c SavedColumn) string { return c.buildValueSQL("was") })
 }
 
+// buildUpdateSQL returns the changed columns of a row together, or not at all.
 func (r *Reverse) buildUpdateSQL(t SavedTable) string {
-	const assignmentSQL = `  %s = CASE WHEN NOT k.was ? %s THEN t.%[1]s
-    WHEN %[3]s
-    THEN %[4]s ELSE t.%[1]s END`
 	const updateSQL = `UPDATE ONLY %s t SET
+%s
+FROM %s k
+WHERE %s AND k.was IS NOT NULL AND k.became <> '{}'
+  AND %s
+  AND %s`
+
+	buildWantedSQL := func(c SavedColumn) string {
+		returnsSQL := "k.was ? " + c.buildFieldSQL()
+		if t.isTimeColumn(c) {
+			returnsSQL += " AND " + c.buildHasValueSQL(c.Name, "became")
+		}
+		return fmt.Sprintf("CASE WHEN %s THEN %s ELSE t.%s END", returnsSQL, c.buildValueSQL("was"), c.Name)
+	}
+
+	columns := t.listUpdatedColumns()
+	assignments := joinMapped(columns, ",\n", func(c SavedColumn) string {
+		return "  " + c.Name + " = " + buildWantedSQL(c)
+	})
+	sql := fmt.Sprintf(updateSQL, t.Name, assignments, r.UndoTable, t.buildIsSavedSQL(), t.buildHasKeySQL(),
+		t.buildMatchesSQL(columns, getNameBefore, "became"))
+	return sql + r.buildLastRulesSQL(t, buildWantedSQL)
+}
+
+// buildLastRulesSQL returns conditions for the rules that PostgreSQL cannot check yet. wanted is a value of the row.
+func (r *Reverse) buildLastRulesSQL(t SavedTable, wanted func(SavedColumn) string) (sql string) {
+	for _, key := range t.UniqueKeys {
+		if key.ReturnsLast && t.survive(key.Columns) {
+			sql += "\n  AND NOT " + t.buildIsTakenSQL(key, t.Name, getNameBefore, wanted, []string{r.TransactionID})
+		}
+	}
+
+	findPosition := func(name string) int {
+		return slices.IndexFunc(r.Tables, func(other SavedTable) bool { return other.Name == name })
+	}
+	for _, key := range t.ForeignKeys {
+		isParentComplete := key.ReferencedTable != "" && findPosition(key.ReferencedTable) < findPosition(t.Name)
+		if key.ReturnsLast && key.Table == t.Name && t.survive(key.Columns) && isParentComplete {
+			sql += "\n  AND NOT (" + t.buildIsOrphanSQL(key, wanted) + ")"
+		}
+	}
+	return sql
+}
+
+// listDroppedColumnUpdates returns the dropped values, also to edited rows. The rows that are newer than the file get
+// the column's default, or the chosen value.
+func (r *Reverse) listDroppedColumnUpdates(t SavedTable, values map[string]string) (updates []string) {
+	if t.isDropped() || len(t.listDroppedColumns()) == 0 {
+		return nil
+	}
+
+	if t.Updated > 0 {
+		const updateSQL = `UPDATE ONLY %s t SET
 %s
 FROM %s k
 WHERE %s AND k.was IS NOT NULL AND k.became IS NOT NULL
   AND %s`
-
-	isUpdated := func(c SavedColumn) bool { return slices.Contains(t.UpdatedColumns, ops.UnquoteName(c.Name)) }
-	assignments := joinMapped(ops.Filter(t.Columns, isUpdated), ",\n", func(c SavedColumn) string {
-		if c.NameAfter == "" {
+		assignments := joinMapped(t.listDroppedColumns(), ",\n", func(c SavedColumn) string {
 			return "  " + c.Name + " = " + c.buildValueSQL("was")
-		}
-		return fmt.Sprintf(assignmentSQL, c.Name, c.buildFieldSQL(), c.buildIsUntouchedSQL(), c.buildValueSQL("was"))
-	})
-	return fmt.Sprintf(updateSQL, t.Name, assignments, r.UndoTable, t.buildIsSavedSQL(), t.buildHasKeySQL())
-}
+		})
+		updates = append(updates,
+			fmt.Sprintf(updateSQL, t.Name, assignments, r.UndoTable, t.buildIsSavedSQL(), t.buildHasKeySQL()))
+	}
 
-// listNewRowUpdates gives a dropped column its default in the rows that are newer than the file, or the chosen value.
-func (r *Reverse) listNewRowUpdates(t SavedTable, values map[string]string) []string {
 	var assignments []string
 	for _, c := range t.listDroppedColumns() {
 		if value, isChosen := values[t.Label(c)]; isChosen {
@@ -190,31 +269,31 @@ func (r *Reverse) listNewRowUpdates(t SavedTable, values map[string]string) []st
 			assignments = append(assignments, c.Name+" = DEFAULT")
 		}
 	}
-	if t.isDropped() || len(assignments) == 0 {
-		return nil
+	if len(assignments) == 0 {
+		return updates
 	}
 
 	const updateSQL = `UPDATE ONLY %s t SET %s
 WHERE NOT EXISTS (SELECT FROM %s k
   WHERE %s AND k.was IS NOT NULL AND %s)`
-	return []string{fmt.Sprintf(updateSQL,
-		t.Name, strings.Join(assignments, ", "), r.UndoTable, t.buildIsSavedSQL(), t.buildHasKeySQL())}
+	return append(updates, fmt.Sprintf(updateSQL,
+		t.Name, strings.Join(assignments, ", "), r.UndoTable, t.buildIsSavedSQL(), t.buildHasKeySQL()))
 }
 
-// The values of ForeignKey.OnDelete that change the referring row.
-const (
-	onDeleteCascade = "c"
-	onDeleteSetNull = "n"
-)
+// onDeleteSetNull is a value of ForeignKey.OnDelete.
+const onDeleteSetNull = "n"
 
-// listReturningKeys returns the foreign keys that were dropped with their columns, and that would have followed a
-// deletion. It omits those that would delete a surviving row.
+// leavesOutOrphans reports whether a returning row without its parent stays out. Otherwise it loses its reference.
+func (s SavedTable) leavesOutOrphans(key ForeignKey) bool {
+	return s.survive(key.Columns) || (s.isDropped() && key.OnDelete != onDeleteSetNull)
+}
+
+// listReturningKeys returns the foreign keys that were dropped with all their columns.
 func (s SavedTable) listReturningKeys() []ForeignKey {
-	dropped := ops.Map(s.listDroppedColumns(), func(c SavedColumn) string { return c.Name })
+	dropped := ops.Map(s.listDroppedColumns(), getNameBefore)
 	keys := ops.Filter(s.ForeignKeys, func(key ForeignKey) bool {
 		survives := slices.ContainsFunc(key.Columns, func(name string) bool { return !slices.Contains(dropped, name) })
-		hasAction := key.OnDelete == onDeleteSetNull || (key.OnDelete == onDeleteCascade && s.isDropped())
-		return key.Table == s.Name && key.ReferencedTable != "" && !survives && hasAction
+		return key.Table == s.Name && key.ReferencedTable != "" && !survives
 	})
 
 	// The references to other tables come first, because their deletions affect those within the table.
@@ -222,9 +301,9 @@ func (s SavedTable) listReturningKeys() []ForeignKey {
 	return append(toOthers, ops.Filter(keys, func(key ForeignKey) bool { return key.ReferencedTable == s.Name })...)
 }
 
-func (f ForeignKey) buildActionSQL() string {
+func (s SavedTable) buildActionSQL(f ForeignKey) string {
 	action := "DELETE FROM ONLY " + f.Table + " t"
-	if f.OnDelete == onDeleteSetNull {
+	if !s.leavesOutOrphans(f) {
 		action = "UPDATE ONLY " + f.Table + " t SET " + strings.Join(f.Columns, " = NULL, ") + " = NULL"
 	}
 	sql := fmt.Sprintf("%s\nWHERE (t.%s) IS NOT NULL AND NOT EXISTS (SELECT FROM %s p WHERE %s)",

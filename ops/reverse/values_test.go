@@ -25,7 +25,9 @@ func describeSince(since reverse.LaterWrites) string {
 		}
 	}
 	add("destroyed", since.Destroyed)
+	add("removed", since.Removed)
 	add("kept", since.Kept)
+	add("taken", since.Taken)
 	add("new", since.NewRows)
 	add("orphans", since.Orphans)
 	return strings.Join(parts, ", ")
@@ -150,11 +152,14 @@ func TestOnlyReadersOfTheWholeTableCanReadItsSavedRows(t *testing.T) {
 	}
 }
 
+// updateInBlockSQL needs a copy of its table.
+const updateInBlockSQL = "DO $$ BEGIN UPDATE orders SET total = 0 WHERE id = 1; END $$"
+
 func TestSavingWaitsUntilAWriterHasEnded(t *testing.T) {
 	t.Parallel()
 	testkit.SkipIfShort(t)
 	s := newShop(t, "")
-	set := s.rehearse("UPDATE orders SET total = 0 WHERE id = 1")
+	set := s.rehearse(updateInBlockSQL)
 
 	writer := clustertest.Connect(t, s.url)
 	_, err := writer.Exec(t.Context(), "BEGIN; UPDATE orders SET total = 9 WHERE id = 2")
@@ -175,13 +180,13 @@ func TestFileThatOnlyAddsRowsRunsBesideALongWriter(t *testing.T) {
 	t.Parallel()
 	testkit.SkipIfShort(t)
 	s := newShop(t, "CREATE TABLE colours (name text PRIMARY KEY)")
-	set := s.rehearse("INSERT INTO colours VALUES ('red')")
+	set := s.rehearse("WITH added AS (INSERT INTO colours VALUES ('red') RETURNING 1) SELECT FROM added")
 
 	_, err := clustertest.Connect(t, s.url).Exec(t.Context(), "BEGIN; INSERT INTO colours VALUES ('blue')")
 	testkit.FailOnError(t, err)
 
-	if reason := s.apply(set); !strings.Contains(reason, "Other sessions kept dbbot from saving") {
-		t.Errorf("reason = %q, want the other session", reason)
+	if reason := s.apply(set); reason != "" {
+		t.Errorf("reason = %q, want an undo", reason)
 	}
 }
 
@@ -189,7 +194,7 @@ func TestFileRunsWithoutSavingIfAWriterHoldsItsTable(t *testing.T) {
 	t.Parallel()
 	testkit.SkipIfShort(t)
 	s := newShop(t, "")
-	set := s.rehearse("UPDATE orders SET total = 0 WHERE id = 1")
+	set := s.rehearse(updateInBlockSQL)
 
 	writer := clustertest.Connect(t, s.url)
 	_, err := writer.Exec(t.Context(), "BEGIN; UPDATE orders SET total = 9 WHERE id = 2")

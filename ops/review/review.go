@@ -125,6 +125,7 @@ func collectEvidence(ctx context.Context, request Request) (Result, error) {
 	r.LiveCode = request.readLiveCode()
 	r.classifyFailures(request.ReadStatementReadings)
 	r.Findings, r.WorkByStep = lint.CheckAndEstimate(r.TracedSteps, r.Facts)
+	r.Rehearsal.DropSlowSavings(r.TracedSteps[len(waiting):], r.WorkByStep)
 	r.TracedSteps = r.TracedSteps[len(waiting):]
 	r.Rehearsal.RemoveWaitingSteps(waiting)
 	if r.Rehearsal.HasPassedOnLiveRows { // so it does not matter that the linter could not count some rows

@@ -11,6 +11,7 @@ import (
 	pg_query "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/sql/effects"
 )
 
@@ -73,7 +74,7 @@ func tablesToAnalyse(steps []PreparedStep) []string {
 	for _, p := range steps {
 		for _, e := range ops.Filter(effects.NewReader(nil).ReadFile("", p.Script), outdatesStatistics) {
 			name := quoteTable(e.Table)
-			if name != "" && !slices.Contains(names, name) {
+			if name != "" && e.Table.GetSchemaname() != ownership.RecordSchema && !slices.Contains(names, name) {
 				names = append(names, name)
 			}
 		}

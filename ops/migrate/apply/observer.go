@@ -24,6 +24,13 @@ type Observer interface {
 	BeginSaving(ctx context.Context, tx *pgx.Conn, resetSQL string) error
 	FinishSaving(ctx context.Context, tx *pgx.Conn, resetSQL string) error
 
+	// BeforeStatement and AfterStatement surround each of the watched statements, between the two calls above.
+	ListWatchedStatements() []int
+	BeforeStatement(ctx context.Context, tx *pgx.Conn, resetSQL string, index int, statement script.Statement) error
+	AfterStatement(ctx context.Context, tx *pgx.Conn) error
+	// WantsRepeat reports whether an error of the observer asks for another attempt. It is true only a few times.
+	WantsRepeat(err error) bool
+
 	// ListTablesToLock returns the tables that the saving locks in EXCLUSIVE mode, with their names for SQL.
 	// After SkipSaving there are none.
 	ListTablesToLock() []string
@@ -94,9 +101,30 @@ func (r *run) runObservedStatements(ctx context.Context, p PreparedStep, first, 
 	if err := observe(first, p.Observer.BeginSaving); err != nil {
 		return first, err
 	}
-	failed, err := r.runStatements(ctx, p, first, end)
-	if err != nil {
+
+	next := first
+	for _, n := range p.Observer.ListWatchedStatements() {
+		if failed, err := r.runStatements(ctx, p, next, n); err != nil {
+			return failed, err
+		}
+		err := observe(n, func(ctx context.Context, tx *pgx.Conn, resetSQL string) error {
+			return p.Observer.BeforeStatement(ctx, tx, resetSQL, n, p.Script.Statements[n])
+		})
+		if err != nil {
+			return n, err
+		}
+
+		next = n + 1
+		if failed, err := r.runStatements(ctx, p, n, next); err != nil {
+			return failed, err
+		}
+		if err := p.Observer.AfterStatement(ctx, r.conn); err != nil {
+			return n, err
+		}
+	}
+
+	if failed, err := r.runStatements(ctx, p, next, end); err != nil {
 		return failed, err
 	}
-	return max(failed, first), observe(end, p.Observer.FinishSaving)
+	return max(end-1, first), observe(end, p.Observer.FinishSaving)
 }

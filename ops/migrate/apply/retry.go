@@ -70,7 +70,7 @@ func (r *run) retryWhileLocked(
 			r.noteRetries(p, retry, order)
 			return nil
 		}
-		if errors.Is(err, errEarlyLockRefused) {
+		if errors.Is(err, errEarlyLockRefused) || (isUndone && p.Observer != nil && p.Observer.WantsRepeat(err)) {
 			continue
 		}
 

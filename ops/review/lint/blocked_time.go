@@ -27,7 +27,9 @@ type StatementWork struct {
 	HasUncheckedRows bool // it casts or writes, and neither a count nor a rehearsal has shown that the rows allow it
 	MayOverwrite     bool // nothing proves that it keeps all values from before the plan
 
-	OverwrittenColumns []string // such as "orders.total". MayOverwrite can have other causes too
+	OverwrittenColumns []string      // such as "orders.total". MayOverwrite can have other causes too
+	SavingTime         time.Duration // of the whole file's values, at its last statement
+	OutlastedCopy      string        // the table whose copy for an undo would keep others waiting for slow work
 
 	blockedTable string // one that has rows or users; empty if the statement blocks none
 }
@@ -70,7 +72,7 @@ func (j *judgedStatement) addWork(work StatementWork) StatementWork {
 func (p ParsedStep) addUpBlockedTimes(work []StatementWork, first, end int) {
 	var blocked BlockedTime
 	for i := end - 1; i >= first; i-- {
-		blocked.InServer += work[i].Duration
+		blocked.InServer += work[i].Duration + work[i].SavingTime
 		blocked.IsEstimated = blocked.IsEstimated || work[i].Duration > 0 && !work[i].IsMeasured
 		if s := p.Script.Statements[i]; work[i].MayTakeLonger {
 			blocked.UntimedStatement = fmt.Sprintf("%s in line %d", s.Tag, s.Line)

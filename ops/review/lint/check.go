@@ -115,6 +115,7 @@ func (p *planCheck) checkFile(step ParsedStep) (findings []Finding, work []State
 
 		findLastSequenceStart: sync.OnceValue(func() int { return findLastSequenceStart(step.Script.Statements) }),
 	}
+	savingLocks := step.Saving.listAwaitedLocks(p.schema)
 	for i, s := range step.Script.Statements {
 		file.trackMessageStart(i)
 		if i > 0 && s.Node == step.Script.Statements[i-1].Node { // another INSERT into the same columns
@@ -128,6 +129,7 @@ func (p *planCheck) checkFile(step ParsedStep) (findings []Finding, work []State
 	}
 	file.applyRules()
 	findings = file.removeDroppedTableFindings(append(file.removeRepairedFindings(findings), file.findings...))
+	step.Saving.addToWork(work, savingLocks)
 	findings = step.judgeBlockedTimes(findings, work)
 	file.addRenameAdvice(findings)
 	return findings, work

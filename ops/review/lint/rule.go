@@ -25,6 +25,7 @@ type ParsedStep struct {
 	Traces []*StatementTrace // from a rehearsal, by statement; nil if there was no rehearsal
 
 	Rehearsal Rehearsal
+	Saving    Saving
 	IsWaiting bool // it runs before the other steps, but is not judged
 }
 

@@ -6,7 +6,10 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/reverse"
 	"github.com/dbbot/dbbot/ops/review/lint"
+	"github.com/dbbot/dbbot/ops/review/lint/locking"
+	"github.com/dbbot/dbbot/ops/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
@@ -27,8 +30,32 @@ func (t *Trace) AddToSteps(steps []lint.ParsedStep) {
 		}
 		step.Rehearsal.TriedOnLiveRowsCount = t.countStatementsOnLiveRows(i, len(step.Traces))
 		step.Rehearsal.Effects = t.Effects
+		if i < len(t.Reverses.Reverses) && t.Reverses.Reverses[i] != nil {
+			step.Saving = describeSaving(t.Reverses.Reverses[i])
+		}
 		if t.Comparison != nil {
 			step.Rehearsal.Comparison = &t.Comparison.Comparison
+		}
+	}
+}
+
+func describeSaving(r *reverse.Reverse) lint.Saving {
+	locks := ops.Map(r.ListCopiedTables(), func(t reverse.SavedTable) locking.Lock {
+		if t.BlocksReads {
+			return locking.Lock{Relation: t.FormatKey(), Mode: locking.AccessExclusive}
+		}
+		return locking.Lock{Relation: t.FormatKey(), Mode: locking.Exclusive}
+	})
+	return lint.Saving{Locks: locks, Statement: r.FindCopyStatement(), Duration: r.SavingTime}
+}
+
+// DropSlowSavings removes the reverses whose copies would keep others waiting for slow work, as the linter has found.
+func (t *Trace) DropSlowSavings(steps []lint.ParsedStep, workByStep [][]lint.StatementWork) {
+	for step, work := range workByStep {
+		if slow, isFound := ops.Find(work, func(w lint.StatementWork) bool { return w.OutlastedCopy != "" }); isFound {
+			reason := "To save its values, dbbot would have to block " + schema.DisplayName(slow.OutlastedCopy) +
+				" during slow work. Move that work to a file of its own."
+			t.Reverses = withoutReverse(t.Reverses, steps[step], step, reason)
 		}
 	}
 }

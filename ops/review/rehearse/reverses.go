@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/reverse"
+	"github.com/dbbot/dbbot/ops/review/lint"
 )
 
 // The rehearsal on the schema also gives package reverse its readings, and then its copy. That is optional, so its
@@ -146,10 +147,13 @@ func (r *rehearsalRun) prepareReverses(ctx context.Context, o *fileObserver) {
 	r.trace.reversedFiles = o.files
 }
 
-// dropReverse leaves a file to its down file. Without one, it is an obstacle for the earlier files too.
 func (r *rehearsalRun) dropReverse(set reverse.Set, step int, err error) reverse.Set {
-	reason := r.explainMissingReverse(err)
-	if !r.steps[step].Step.Migration.IsReversible() {
+	return withoutReverse(set, r.steps[step], step, r.explainMissingReverse(err))
+}
+
+// withoutReverse leaves a file to its down file. Without one, it is an obstacle for the earlier files too.
+func withoutReverse(set reverse.Set, file lint.ParsedStep, step int, reason string) reverse.Set {
+	if !file.Step.Migration.IsReversible() {
 		return set.WithObstacle(step, reason)
 	}
 	set.Reverses = slices.Clone(set.Reverses)
@@ -216,7 +220,7 @@ func (r *rehearsalRun) completeReverses(ctx context.Context, cacheKey string) {
 	needsProof := func(p *reverse.Reverse) bool {
 		return p != nil && (len(p.Tables) > 0 || (p.MayWrite && hasWrittenRows))
 	}
-	if !slices.ContainsFunc(t.Reverses.Reverses, needsProof) || !(t.HasRows || r.options.CopiesSmallTables) {
+	if !slices.ContainsFunc(t.Reverses.Reverses, needsProof) {
 		return
 	}
 
@@ -232,11 +236,14 @@ func (r *rehearsalRun) completeReverses(ctx context.Context, cacheKey string) {
 }
 
 func (r *rehearsalRun) checkSavedTables(ctx context.Context) {
-	for step, prepared := range slices.Backward(r.trace.Reverses.Reverses) {
+	r.trace.Reverses.Reverses = slices.Clone(r.trace.Reverses.Reverses)
+	for step := range slices.Backward(r.trace.Reverses.Reverses) {
+		prepared := r.trace.Reverses.Reverses[step]
 		if prepared == nil {
 			continue
 		}
-		err := prepared.CheckTables(ctx, r.real.Reader)
+		checked, err := prepared.CheckTables(ctx, r.real.Reader)
+		r.trace.Reverses.Reverses[step] = checked
 		if _, hasReason := errors.AsType[*ops.Error](err); hasReason {
 			r.trace.Reverses = r.dropReverse(r.trace.Reverses, step, err)
 		} else if err != nil {
@@ -248,65 +255,6 @@ func (r *rehearsalRun) checkSavedTables(ctx context.Context) {
 
 func countReverses(set reverse.Set) int {
 	return len(ops.Filter(set.Reverses, func(r *reverse.Reverse) bool { return r != nil }))
-}
-
-// proveReversesOnRows uses a scratch database of its own, so that the saving affects no other check.
-func (r *rehearsalRun) proveReversesOnRows(ctx context.Context, needsProof func(*reverse.Reverse) bool) reverse.Set {
-	ctx, cancel := context.WithTimeout(ctx, smallTablesTimeout)
-	defer cancel()
-
-	set := r.trace.Reverses
-	set.Reverses = slices.Clone(set.Reverses)
-	attempt := r.newAttempt(r.steps)
-	prove := func(ctx context.Context, _ *scratchDatabase) error {
-		_, err := attempt.completeCopy(ctx)
-		for step := 0; err == nil && slices.ContainsFunc(set.Reverses[step:], needsProof); step++ {
-			if step > 0 {
-				err = attempt.runOneStep(ctx, step-1)
-			}
-			if err != nil || !needsProof(set.Reverses[step]) {
-				continue
-			}
-
-			file := r.trace.reversedFiles[step]
-			file.Script = r.steps[step].Script // see compareWithoutRowChanges
-			proved, proofErr := attempt.proveReverse(ctx, file, set.Reverses[step])
-			set.Reverses[step] = proved
-			if proofErr != nil {
-				set = r.dropReverse(set, step, proofErr)
-			}
-		}
-		return err
-	}
-
-	err := r.selectTablesForProof(ctx, attempt)
-	if err == nil {
-		err = attempt.useScratchDatabase(ctx, prove)
-	}
-	if err != nil {
-		r.explainMissingReverse(err)
-		return reverse.Set{}.WithObstacle(len(r.steps)-1, "dbbot could not try its reverse on a copy of the rows.")
-	}
-	return set
-}
-
-// selectTablesForProof leaves the attempt without small tables if it gets the rows of rehearsal_url.
-func (r *rehearsalRun) selectTablesForProof(ctx context.Context, attempt *rehearsalRun) (err error) {
-	if r.trace.reversedFiles == nil {
-		return &ops.Error{Message: "The readings of the rehearsal are no longer stored."}
-	}
-	if r.trace.HasRows && !r.trace.HasPassedOnLiveRows {
-		return nil
-	}
-
-	keys := slices.Clone(r.trace.usedTables)
-	for _, prepared := range r.trace.Reverses.Reverses {
-		if prepared != nil {
-			keys = append(keys, prepared.ListTableKeys()...)
-		}
-	}
-	attempt.smallTables, err = r.selectSmallTables(ctx, keys)
-	return err
 }
 
 func (r *rehearsalRun) proveReverse(

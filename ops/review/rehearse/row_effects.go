@@ -122,6 +122,7 @@ func (r *rehearsalRun) beginRowComparison(ctx context.Context) (finish func(old,
 				"database", r.options.Alias, "cause", DescribeWithoutValues(countErr))
 		}
 		effects.Counts = append(effects.Counts, ofNewTables...)
+		effects.Counts = slices.DeleteFunc(effects.Counts, func(c lint.RowCounts) bool { return isUndoTable(c.Key) })
 		return effects
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/archive"
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/review/lint"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
@@ -49,6 +50,9 @@ type selectedTables struct {
 	copied  []liveTable
 	omitted []liveTable // although they are needed
 	bytes   int64       // of the copied tables
+
+	lacksRows bool              // of a needed table, or of one to which such a table refers
+	samples   map[string]string // conditions for the tables that get only some rows, by their keys
 }
 
 // selectSmallTables selects whole tables, because a sample can miss the one bad row.
@@ -60,8 +64,10 @@ func (r *rehearsalRun) selectSmallTables(ctx context.Context, keys []string) (*s
 		return nil, err
 	}
 
-	s := &selectedTables{}
+	s := &selectedTables{samples: map[string]string{}}
+	isUndo := slices.ContainsFunc(tables, liveTable.hasSavedRows)
 	for _, t := range tables {
+		t.IsNeeded = t.IsNeeded || isUndo
 		if t.IsNeeded {
 			s.keys = append(s.keys, t.Key)
 		}
@@ -69,11 +75,30 @@ func (r *rehearsalRun) selectSmallTables(ctx context.Context, keys []string) (*s
 		fits := t.Bytes == 0 || t.IsReadable && s.bytes+t.Bytes <= r.rehearser.maxSmallTableBytes
 		if fits && (t.IsNeeded || s.bytes > 0) {
 			s.copied, s.bytes = append(s.copied, t), s.bytes+t.Bytes
-		} else if t.IsNeeded {
+			continue
+		}
+
+		s.lacksRows = s.lacksRows || t.Bytes > 0
+		if t.IsNeeded {
 			s.omitted = append(s.omitted, t)
 		}
 	}
+
+	if s.lacksRows { // an undo would try each saved row in vain
+		s.copied = slices.DeleteFunc(s.copied, liveTable.hasSavedRows)
+	}
 	return s, nil
+}
+
+func (l liveTable) hasSavedRows() bool { return isUndoTable(l.Key) }
+
+func isUndoTable(key string) bool {
+	return strings.HasPrefix(key, ownership.RecordSchema+"."+ownership.UndoTablePrefix)
+}
+
+func (s *selectedTables) addSample(t liveTable, conditionSQL string) {
+	s.copied = append(s.copied, t)
+	s.samples[t.Key] = conditionSQL
 }
 
 // readRowVersions returns a text that changes with every write to a copied table.
@@ -232,8 +257,12 @@ func (r *rehearsalRun) streamTables(ctx context.Context, target *pgx.Conn) error
 	var reads, writes []string
 	for _, t := range tables {
 		copySQL := "COPY " + t.NameSQL + " " + t.ColumnsSQL
-		reads = append(reads, copySQL+" TO stdout")
 		writes = append(writes, copySQL+" FROM stdin")
+		if conditionSQL, isSampled := r.smallTables.samples[t.Key]; isSampled {
+			columns := strings.TrimSuffix(strings.TrimPrefix(t.ColumnsSQL, "("), ")")
+			copySQL = "COPY (SELECT " + columns + " FROM ONLY " + t.NameSQL + " WHERE " + conditionSQL + ")"
+		}
+		reads = append(reads, copySQL+" TO stdout")
 	}
 	if err := connect.PipeCopies(ctx, live, reads, target, writes); err != nil {
 		return err

@@ -1,0 +1,136 @@
+package reverse_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/dbbot/dbbot/ops/testkit"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+)
+
+// messagesSQL creates a table of 60 MB, which is too large for a copy and for a rehearsal, between two small ones.
+const messagesSQL = `CREATE TABLE messages (
+		id int PRIMARY KEY,
+		customer_id int NOT NULL REFERENCES customers ON DELETE CASCADE,
+		body text,
+		is_read boolean NOT NULL DEFAULT false);
+	INSERT INTO messages SELECT n, CASE WHEN n % 1000 = 0 THEN 20 ELSE 1 END, repeat('x', 450)
+		FROM generate_series(1, 120000) n;
+	CREATE TABLE pins (id int PRIMARY KEY, message_id int REFERENCES messages ON DELETE SET NULL, note text);
+	INSERT INTO pins SELECT n, n * 1000, 'note' FROM generate_series(1, 100) n;
+	ANALYZE messages;`
+
+func TestLimitCountsTheChangeAndNotTheTable(t *testing.T) {
+	t.Parallel()
+	testkit.SkipIfShort(t)
+	const checksumSQL = `SELECT concat_ws(' ', (SELECT sum(hashtext(t::text)) FROM messages t),
+		(SELECT sum(hashtext((id, message_id, note)::text)) FROM pins t), (SELECT count(*) FROM customers))`
+	s := newShop(t, messagesSQL)
+	want := clustertest.QueryText(t, s.url, checksumSQL)
+
+	for _, sql := range []string{
+		"UPDATE messages SET body = '' WHERE id % 500 = 7",
+		"DELETE FROM customers WHERE id = 20",
+		"UPDATE pins SET message_id = message_id + 1",
+		"DROP TABLE pins",
+		"ALTER TABLE pins DROP message_id",
+		"INSERT INTO messages SELECT -id, id, 'new' FROM customers",
+		"ALTER TABLE messages RENAME body TO text; ALTER TABLE messages RENAME TO posts; " +
+			"UPDATE posts SET text = 'a' WHERE id > 119990; DELETE FROM posts WHERE id > 119995",
+		"ALTER TABLE messages ADD size int; UPDATE messages SET size = nullif(id % 9000, 0); " +
+			"DELETE FROM messages WHERE size IS NULL; ALTER TABLE messages ALTER size SET NOT NULL",
+	} {
+		s.migrate(sql)
+		s.undo(nil)
+		if got := clustertest.QueryText(t, s.url, checksumSQL); got != want || len(s.readUnreturned()) > 0 {
+			t.Fatalf("%s: checksum = %s, want %s. Unreturned: %+v", sql, got, want, s.readUnreturned())
+		}
+		s.removeFiles()
+	}
+
+	for _, sql := range []string{
+		"UPDATE messages SET is_read = true",
+		"DELETE FROM customers WHERE id = 1",
+		"DO $$ BEGIN UPDATE messages SET is_read = true WHERE id = 1; END $$",
+		"UPDATE messages SET is_read = true WHERE random() < 0.001",
+		`CREATE FUNCTION mark() RETURNS trigger LANGUAGE plpgsql
+			AS $$ BEGIN UPDATE messages SET is_read = true WHERE id = NEW.message_id; RETURN NEW; END $$;
+		CREATE TRIGGER mark AFTER UPDATE ON pins FOR EACH ROW EXECUTE FUNCTION mark();
+		UPDATE pins SET note = '' WHERE id = 99`,
+	} {
+		obstacle := s.rehearse(sql).Obstacle
+		if obstacle == nil || !strings.Contains(obstacle.Reason, "of up to 100,000 rows") {
+			t.Errorf("%s: obstacle = %+v, want the limit", sql, obstacle)
+		}
+		s.removeFiles()
+	}
+}
+
+func TestSavingAStatementWaitsForNoWriterOfOtherRows(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, "")
+	set := s.rehearse("UPDATE customers SET tags = NULL WHERE id = 1; DELETE FROM orders WHERE id = 1")
+
+	const writesSQL = `BEGIN; UPDATE customers SET tags = NULL WHERE id = 2;
+		INSERT INTO orders (customer_id, total) VALUES (1, 1)`
+	_, err := clustertest.Connect(t, s.url).Exec(t.Context(), writesSQL)
+	testkit.FailOnError(t, err)
+
+	if reason := s.apply(set); reason != "" {
+		t.Errorf("reason = %q, want an undo", reason)
+	}
+}
+
+func TestSavingKeepsTheSettingsAndDeferredConstraintsOfTheFile(t *testing.T) {
+	t.Parallel()
+	testkit.SkipIfShort(t)
+	s := newShop(t, parcelsSQL)
+	s.migrate(`SET LOCAL TimeZone = 'Asia/Tokyo'; SET LOCAL DateStyle = 'German'; SET LOCAL extra_float_digits = -5;
+		UPDATE parcels SET customer_id = 99 WHERE id = 1;
+		DELETE FROM orders WHERE id = 3;
+		UPDATE parcels SET unit = current_setting('TimeZone') WHERE id = 2;
+		INSERT INTO customers (id, email) VALUES (99, 'late')`)
+	if unit := clustertest.QueryText(t, s.url, "SELECT unit FROM parcels WHERE id = 2"); unit != "Asia/Tokyo" {
+		t.Errorf("the file ran in the zone %s", unit)
+	}
+	s.undo(nil)
+	s.expectTwin()
+}
+
+// Each attempt saves one order, and then another one matches instead.
+func TestFileRunsAgainIfOtherRowsMatchAfterTheSaving(t *testing.T) {
+	t.Parallel()
+	testkit.SkipIfShort(t)
+	for _, swaps := range []int{1, 3} {
+		s := newShop(t, "")
+		set := s.rehearse("UPDATE orders SET total = 0 WHERE id = (SELECT reply_to FROM notes WHERE id = 2)")
+
+		remaining := swaps
+		s.afterSaving = func() {
+			if remaining > 0 {
+				remaining--
+				s.write("UPDATE notes SET reply_to = reply_to + 1 WHERE id = 2")
+			}
+		}
+		if reason := s.apply(set); reason != "" || remaining > 0 {
+			t.Fatalf("reason = %q with %d swaps left, want an undo", reason, remaining)
+		}
+		s.undo(nil)
+		s.expectTwin()
+	}
+}
+
+func TestSeedFileWithManyStatementsCopiesItsTable(t *testing.T) {
+	t.Parallel()
+	testkit.SkipIfShort(t)
+	s := newShop(t, "")
+	set := s.rehearse(strings.Repeat("UPDATE orders SET total = total + 1 WHERE id = 1;\n", 300))
+	if r := set.Reverses[0]; len(r.ListWatchedStatements()) != 1 {
+		t.Errorf("the saver stops at %d statements, want one", len(r.ListWatchedStatements()))
+	}
+	if reason := s.apply(set); reason != "" {
+		t.Fatal(reason)
+	}
+	s.undo(nil)
+	s.expectTwin()
+}
