@@ -219,6 +219,7 @@ func (m migrationChange) createRecoveryPointAndMigrate(
 	AddDeadlocks(&view, report.Deadlocks)
 	if plan.Steps[0].Down {
 		view.Short.AddParagraph(ops.NoSeverity, plan.describePartialRun(len(report.FinishedSteps)))
+		m.tools.addUnreturnedRows(ctx, &view, request, stored, steps[:len(report.FinishedSteps)])
 		m.tools.noteUndoneFiles(ctx, &view, request, plan)
 	} else {
 		m.tools.offerUndo(ctx, &view, recording, report)

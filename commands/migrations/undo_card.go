@@ -63,6 +63,9 @@ func (m *migrationPreview) adaptReviewToUndo() {
 			findings = append(findings, m.timeLocksOfReverse(step)...)
 		}
 	}
+	for _, count := range m.undo.since.Removed {
+		findings = append(findings, buildRemovalFinding(count, first))
+	}
 	for _, f := range m.Findings {
 		if file := m.steps[f.Step].Step.File(); file.IsGenerated {
 			isDrop := f.LosesData && strings.HasPrefix(f.Rule, "drop-")
@@ -160,82 +163,20 @@ func (m migrationPreview) buildLossFinding(count reverse.Count, step int) lint.F
 	return loss
 }
 
+// buildRemovalFinding is for values that the migration has moved. Their old form returns although the new one is gone.
+func buildRemovalFinding(count reverse.Count, step int) lint.Finding {
+	loss := lint.Finding{Rule: "drop-table", Level: lint.Warning, Step: step, Statement: -1, LosesData: true}
+	loss.Message = fmt.Sprintf("Since the migration, %s of %s lost what it had written there. The old values return.",
+		answer.FormatGroupedCount(count.Rows, "row"), describeColumn(count))
+	if count.IsUnknown {
+		loss.Message = fmt.Sprintf("dbbot does not know whether values of %s were removed since. They would return.",
+			describeColumn(count))
+	}
+	return loss
+}
+
 func describeColumn(count reverse.Count) string {
 	return strings.TrimSuffix(count.Table+"."+count.Column, ".")
-}
-
-const replacedEnumText = "It rewrites the tables that use the enum. " +
-	"Prepared statements may then fail until the application reconnects."
-
-// returningValuesSection says which values return, and what happens to later writes. It may be nil.
-func (m migrationPreview) returningValuesSection() *answer.Section {
-	if !slices.ContainsFunc(m.steps, isGenerated) {
-		return nil
-	}
-
-	var lines []string
-	for _, s := range ops.Filter(m.steps, isGenerated) {
-		_, file, _ := m.undo.stored.find(s.Step.Migration.Name)
-		lines = append(lines, ops.Map(file.Reverse.Tables, describeSavedChanges)...)
-		if s.Step.File().IsBlank() {
-			lines = append(lines, answer.ShortName(file.Name)+" changed nothing, so only the history changes.")
-		}
-		if file.Reverse.ReplacesEnum {
-			lines = append(lines, replacedEnumText)
-		}
-	}
-	lines = append(lines, m.describeLaterWrites()...)
-	if !m.needsBackup() {
-		lines = append(lines, "Nothing that was written since is lost.")
-	}
-
-	section := answer.Section{ID: "returning_values", Title: "Values"}
-	return fillSection(section, answer.TruncateLines(maxShownLosses, answer.NonEmptyLines(lines...), moreInDetails))
-}
-
-func describeSavedChanges(t reverse.SavedTable) string {
-	var sentences []string
-	add := func(rows int64, format string) {
-		if rows > 0 {
-			table := reverse.DescribeTables([]reverse.SavedTable{t})
-			sentences = append(sentences, fmt.Sprintf(format, answer.FormatGroupedCount(rows, "row"), table))
-		}
-	}
-	add(t.Updated, "It returns the old values to %s of %s.")
-	add(t.Deleted, "It brings back %s of %s.")
-	add(t.Inserted, "It removes %s that the migration added to %s.")
-	return strings.Join(sentences, " ")
-}
-
-func (m migrationPreview) describeLaterWrites() (lines []string) {
-	formatRows := func(count reverse.Count) string {
-		if count.IsUnknown {
-			return "an unknown number of rows"
-		}
-		return answer.FormatGroupedCount(count.Rows, "row")
-	}
-
-	for _, count := range m.undo.since.Kept {
-		lines = append(lines, fmt.Sprintf("But later changes to %s of %s stay.", formatRows(count), count.Table))
-	}
-	for _, count := range m.undo.since.NewRows {
-		value := "no value"
-		if _, isChosen := m.undo.choices.Values[count.Label]; isChosen {
-			value = "the value of set="
-		} else if count.HasDefault {
-			value = "its default"
-		}
-		column := describeColumn(count)
-		lines = append(lines, fmt.Sprintf("%s gets %s in %s added since.", column, value, formatRows(count)))
-	}
-	for _, count := range m.undo.since.Orphans {
-		format := "The reference stays empty in %s of %s, because its target was deleted since."
-		if count.IsDeleted {
-			format = "It leaves out %s of %s, whose parent was deleted since, and the rows that depend on these."
-		}
-		lines = append(lines, fmt.Sprintf(format, formatRows(count), count.Table))
-	}
-	return lines
 }
 
 // listAppsWithMigration returns the live releases that have a migration which the plan undoes, or may have one.

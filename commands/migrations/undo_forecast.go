@@ -74,20 +74,14 @@ func (m migrationPreview) describeUndo() string {
 		return m.describeUndoByDownFiles()
 	}
 
-	var tables []reverse.SavedTable
-	for _, r := range m.Rehearsal.Reverses.Reverses {
-		tables = append(tables, r.Tables...)
+	reverses := m.Rehearsal.Reverses.Reverses
+	switch {
+	case slices.ContainsFunc(reverses, func(r *reverse.Reverse) bool { return r.MayExceedRows }):
+		return "Can be undone for a week, with the old values of up to " + reverse.FormatRowLimit() + " a statement."
+	case slices.ContainsFunc(reverses, func(r *reverse.Reverse) bool { return len(r.Tables) > 0 }):
+		return "Can be undone for a week, with the old values."
 	}
-	if len(tables) == 0 {
-		return "Can be undone for a week."
-	}
-
-	blocked := "writes to"
-	if slices.ContainsFunc(tables, func(t reverse.SavedTable) bool { return t.BlocksReads }) {
-		blocked = "reads and writes of"
-	}
-	return "Can be undone for a week, with the old values. Saving them blocks " + blocked + " " +
-		reverse.DescribeTables(tables) + " during the run."
+	return "Can be undone for a week."
 }
 
 // nameBackupAsWayBack begins a sentence about values that the files destroy.

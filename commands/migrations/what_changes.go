@@ -81,7 +81,7 @@ func (m migrationPreview) describeIntent() answer.Text {
 
 func (m migrationPreview) listChanges(sql string) []answer.Text {
 	size := answer.FormatGroupedCount(int64(strings.Count(sql, "\n")+1), "line") + " of SQL"
-	changes := summarizeSteps(m.steps).ListChanges(maxListedKinds)
+	changes := summarizeSteps(m.listStepsWithoutValues()).ListChanges(maxListedKinds)
 	if len(changes) == 0 {
 		return answer.NonEmptyLines("The plan has " + size + ".")
 	}

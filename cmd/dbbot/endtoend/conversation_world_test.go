@@ -71,6 +71,9 @@ func prepareWorld(t *testing.T, w *worldtest.World, name string, instances int) 
 	case name == "slow.txt":
 		w.File, w.Shop = "testdata/migrate.yml", programtest.NewShop(t, databases)
 		w.Shop.CountStatements(t, databases)
+	case name == "query_undo.txt":
+		w.AddQueryShop(t, databases)
+		w.File = "testdata/query_undo.yml"
 	case strings.HasPrefix(name, "query"):
 		w.AddQueryShop(t, databases)
 	case name == "usergroups.txt":
