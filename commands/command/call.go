@@ -291,7 +291,7 @@ func FormatRequestCall(r approval.Request) string {
 	return FormatCall(call)
 }
 
-// FormatRequestLine is FormatRequestCall without line breaks. Titles keep theirs, because scripts select by them.
+// FormatRequestLine is FormatRequestCall without line breaks.
 func FormatRequestLine(r approval.Request) string {
 	text := FormatRequestCall(r)
 	if strings.Contains(text, "--") { // people must see where a comment ends

@@ -90,10 +90,6 @@ func (t Tools) ReadDatabaseStatus(ctx context.Context, asker command.Asker, targ
 		s.Findings = append(append(s.Findings, s.backups.Finding()), criticalFindings(checklist[1:])...)
 	}
 	s.Findings = append(s.Findings, criticalFindings(providerFindings)...)
-	for _, secret := range criticalFindings(database.SecretFindings) {
-		secret.Severity = ops.NoSeverity // the checklist judges secrets; scripts still find them in a status
-		s.Findings = append(s.Findings, secret)
-	}
 
 	now := t.repeatChecks(s, releases)
 	now.Results = append(now.Results, providerLimits.CheckLimits(target.Database)...)

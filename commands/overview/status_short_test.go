@@ -139,8 +139,9 @@ func TestWeakSecretColoursChecklistButNotStatus(t *testing.T) {
 
 	status := Ask(t, tools, Ana, "status orders")
 	isSecret := func(p answer.Part) bool { return p.Section != nil && p.Section.ID == "secret" }
-	if status.Severity != ops.OK || status.FirstAnswer().Severity != ops.OK || !slices.ContainsFunc(status.Parts, isSecret) {
-		t.Errorf("got %s\nwant OK, with a section about the secret in the details", status.FormatShortAndDetails())
+	if status.Severity != ops.OK || status.FirstAnswer().Severity != ops.OK ||
+		slices.ContainsFunc(status.Parts, isSecret) {
+		t.Errorf("got %s\nwant OK, without a section about the secret", status.FormatShortAndDetails())
 	}
 	if check := Ask(t, tools, Ana, "check").FirstAnswer(); check.Severity != ops.Critical {
 		t.Errorf("got %s\nwant a critical checklist", check.FormatText())

@@ -2,9 +2,12 @@ package initcmd
 
 import (
 	"net/http/httptest"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"golang.org/x/text/encoding/unicode"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
@@ -36,6 +39,13 @@ func TestInitAddsLeadByNameWithoutDatabaseAddress(t *testing.T) {
 		expectParts(t, in.readFile(t, "dbbot.yml"), step.wantText)
 	}
 	in.expectRun(t, 0, "ask dbbot's operator", "ask", "help")
+
+	inUTF16, err := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(in.readFile(t, "dbbot.yml"))
+	testkit.FailOnError(t, err)
+	testkit.FailOnError(t, os.WriteFile(filepath.Join(in.dir, "dbbot.yml"), []byte(inUTF16), 0o600))
+	_, out, errs := programtest.Run(t, in.vars, "init", in.dir, "--lead", "ben")
+	expectParts(t, out+errs, "is a lead")
+	expectParts(t, in.readFile(t, "dbbot.yml"), "users: [U0BEN, U0ANA, U0LEE, U0MIA]")
 }
 
 func TestInitInsertsLeadIntoEachFormOfList(t *testing.T) {
