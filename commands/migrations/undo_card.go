@@ -43,6 +43,9 @@ func (m migrationPreview) describeChosenFiles() string {
 	}
 	files := ops.Plural(len(names), "file", "files")
 	reason := cmp.Or(m.undo.reverseRefusal, "dbbot has no reverse of "+ops.Plural(len(names), "it.", "them."))
+	if m.undo.isFirstPart {
+		reason += " Afterwards, undo the earlier files too. Their reverses do not fit the database before that."
+	}
 	return answer.JoinNonEmpty(" ", line, "This runs the down "+files+" of "+answer.JoinFewNames(names)+".", reason)
 }
 

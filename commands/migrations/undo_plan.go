@@ -53,6 +53,7 @@ type undoPreview struct {
 
 	refusal        error  // the reverses no longer fit the database
 	reverseRefusal string // see wantedSteps
+	isFirstPart    bool   // the plan has only the down files that precede the reverses
 	hasDownFiles   bool   // that a stored reverse replaces
 
 	keepsHistory bool
@@ -109,6 +110,11 @@ func (t Tools) chooseUndoSteps(
 	}
 	readSince := tablerows.StoreResult(&m.undo.since, reverse.ReadLaterWrites(history, reverses))
 	if _, err := session.RunReadOnly(ctx, readSince); err != nil {
+		first := slices.IndexFunc(steps, func(s migrate.Step) bool { return s.File().IsGenerated })
+		if first > 0 && !errors.Is(err, ops.ErrUnavailable) { // the reverses may fit after the down files
+			m.undo = undoPreview{stored: stored, reverseRefusal: wanted.reverseRefusal, isFirstPart: true}
+			return steps[:first], nil
+		}
 		m.undo.refusal = err
 		return nil, err
 	}

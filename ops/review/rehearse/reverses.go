@@ -13,6 +13,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/reverse"
 	"github.com/dbbot/dbbot/ops/review/lint"
 )
@@ -139,7 +140,7 @@ func (r *rehearsalRun) prepareReverses(ctx context.Context, o *fileObserver) {
 			continue
 		}
 		set = r.dropReverse(set, step, err)
-		if step > o.first && r.steps[step].Step.Migration.IsReversible() && !r.getPastFile(ctx, *file) {
+		if step > o.first && r.steps[step].Step.Migration.IsReversible() && !r.getPastFile(ctx, step, *file) {
 			set = set.WithObstacle(step-1, "A later file of the run has changes that dbbot cannot reverse.")
 		}
 	}
@@ -162,7 +163,15 @@ func withoutReverse(set reverse.Set, file lint.ParsedStep, step int, reason stri
 }
 
 // getPastFile changes the copy's schema back for the earlier files, if a file has only its down file.
-func (r *rehearsalRun) getPastFile(ctx context.Context, file reverse.File) (isPast bool) {
+func (r *rehearsalRun) getPastFile(ctx context.Context, step int, file reverse.File) (isPast bool) {
+	down := lint.ParseSteps([]migrate.Step{{Migration: r.steps[step].Step.Migration, Down: true}})
+	if runner, err := r.newFileRunner(ctx, &Trace{}); err != nil || runner.runSteps(ctx, down) != nil {
+		return false
+	}
+	if err := connect.ExecScript(ctx, r.conn, "ROLLBACK"); err != nil { // after a failure, Prepare may still get there
+		return false
+	}
+
 	file.HasDownFile = true
 	file.IsLast = false
 	_, err := reverse.Prepare(ctx, r.conn, listResetStatements(r.listSettingStatements()), r.real.history, file)
