@@ -50,7 +50,7 @@ func (t Tools) beginUndoRecording(
 		}
 		steps[i].Observer = recorder
 		if u.isPromised {
-			recorder.Promise(func(ctx context.Context, _ *reverse.Reverse) error {
+			recorder.Promise(func(ctx context.Context) error {
 				run, _ := u.buildRun(i + 1)
 				return reverse.SaveRun(ctx, t.TaskRecords, plan.Alias, run)
 			})

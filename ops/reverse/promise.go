@@ -24,7 +24,7 @@ var ErrLostUndo = errors.New("the file would have had no undo")
 
 // Promise makes each failure of the recorder stop its file. store must store the reverse. It is called before
 // the commit, when the summary is still missing.
-func (r *Recorder) Promise(store func(context.Context, *Reverse) error) { r.store = store }
+func (r *Recorder) Promise(store func(context.Context) error) { r.store = store }
 
 // IsStored reports whether a committed file has its promised reverse, even if a later read has failed. Only a file with
 // several transactions can still lose it, by a difference from the copy.
@@ -44,7 +44,7 @@ func (r *Recorder) keepPromise(ctx context.Context, isTimeToStore bool) error {
 	if r.failure == nil && isTimeToStore {
 		ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 		defer cancel()
-		if err := r.store(ctx, r.clone()); err != nil {
+		if err := r.store(ctx); err != nil {
 			r.failure = &ops.Error{Message: "dbbot could not store its reverse in the state database.", Cause: err}
 		}
 	}

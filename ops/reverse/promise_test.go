@@ -21,7 +21,7 @@ import (
 // applyPromised runs one rehearsed file. storeErr is the answer of the state database.
 func (s *shop) applyPromised(set reverse.Set, storeErr error) error {
 	s.recorders = reverse.NewRecorders(set, int64(s.requests+1), time.Now())
-	s.recorders[0].Promise(func(context.Context, *reverse.Reverse) error { return storeErr })
+	s.recorders[0].Promise(func(context.Context) error { return storeErr })
 	steps := apply.ParseSteps(s.upSteps)
 	steps[0].Observer = s.recorders[0]
 	return s.runSteps(steps)

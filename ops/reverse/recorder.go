@@ -37,7 +37,7 @@ var errRepeat = errors.New("a statement has changed rows that were not saved")
 type Recorder struct {
 	saver
 	history toolhistory.TableName
-	store   func(context.Context, *Reverse) error // nil unless the undo was promised
+	store   func(context.Context) error // nil unless the undo was promised
 
 	before    Reading
 	isChecked bool // the file has changed the objects as in the copy

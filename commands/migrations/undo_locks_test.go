@@ -1,0 +1,47 @@
+package migrations
+
+import (
+	"testing"
+	"time"
+
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/reverse"
+	"github.com/dbbot/dbbot/ops/review/lint"
+	"github.com/dbbot/dbbot/ops/review/lint/locking"
+)
+
+func TestUndoWarnsOfItsLocksByTheNumberOfReturningRows(t *testing.T) {
+	const addColumn = "ALTER TABLE public.likes ADD COLUMN source integer"
+	const sql = addColumn + "; UPDATE public.likes SET source = 1;"
+	const warning = "likes stays blocked for about 6 seconds, until the commit."
+
+	for name, tt := range map[string]struct {
+		rows   int64
+		values lint.StatementWork
+		want   string
+	}{
+		"many rows":              {580_000, lint.StatementWork{MayTakeLonger: true}, warning},
+		"few rows":               {300, lint.StatementWork{MayTakeLonger: true}, ""},
+		"few rows, large table":  {300, lint.StatementWork{Duration: time.Minute}, ""},
+		"measured on their copy": {300, lint.StatementWork{Duration: 6 * time.Second, IsMeasured: true}, warning},
+	} {
+		table := reverse.SavedTable{SavedChanges: reverse.SavedChanges{Updated: tt.rows}}
+		saved := &reverse.Reverse{First: []string{addColumn}, Tables: []reverse.SavedTable{table}}
+		migration := migrate.Migration{Name: "2_source", Down: migrate.NewGeneratedFile("2_source", sql, sql)}
+		lock := locking.Lock{Relation: "public.likes", Mode: locking.AccessExclusive}
+
+		var m migrationPreview
+		m.steps = apply.ParseSteps([]migrate.Step{{Migration: migration, Down: true}})
+		m.undo.stored = storedReverses{{Files: []reverse.StoredFile{{Name: migration.Name, Reverse: saved}}}}
+		m.WorkByStep = [][]lint.StatementWork{{{Locks: []locking.Lock{lock}}, tt.values}}
+
+		var got string
+		for _, f := range m.timeLocksOfReverse(0) {
+			got += f.Message
+		}
+		if got != tt.want {
+			t.Errorf("%s: got %q, want %q", name, got, tt.want)
+		}
+	}
+}
