@@ -97,6 +97,7 @@ func BenchmarkSaving(b *testing.B) {
 		for _, distance := range []time.Duration{0, 70 * time.Millisecond} {
 			b.Run(fmt.Sprint(rows, " rows at ", distance), func(b *testing.B) {
 				s.t = b
+				s.removeFiles()
 				sql := fmt.Sprint("UPDATE pages SET cents = cents + 1 WHERE id BETWEEN 2 AND ", rows+1)
 				s.startService(s.url)
 				set := s.rehearse(sql)
@@ -115,7 +116,6 @@ func BenchmarkSaving(b *testing.B) {
 				bytes, err := strconv.ParseFloat(clustertest.QueryText(b, s.url, sizeSQL), 64)
 				testkit.FailOnError(b, err)
 				undo := measureTransaction(b, s.url, func() { s.undo(nil) })
-				s.removeFiles()
 
 				b.ReportMetric(0, "ns/op")
 				psql.report(b, "psql")
@@ -128,19 +128,20 @@ func BenchmarkSaving(b *testing.B) {
 }
 
 type measuredTransaction struct {
-	locked, wait time.Duration // how long it has held rows of pages, and the longest wait of a writer of another row
-	allocated    uint64
+	took, wait time.Duration // the transaction, and the longest wait of a writer of another row
+	allocated  uint64
 }
 
 func (m measuredTransaction) report(b *testing.B, name string) {
-	b.ReportMetric(m.locked.Seconds(), "s-locked-"+name)
+	b.ReportMetric(m.took.Seconds(), "s-"+name)
 	b.ReportMetric(m.wait.Seconds(), "s-wait-"+name)
 	b.ReportMetric(float64(m.allocated)/1e6, "MB-allocated-"+name)
 }
 
 func measureTransaction(b *testing.B, url string, run func()) (m measuredTransaction) {
-	const isLockedSQL = `SELECT EXISTS (SELECT FROM pg_locks WHERE relation = 'pages'::regclass
-		AND mode IN ('RowShareLock', 'RowExclusiveLock'))`
+	const ageSQL = `SELECT coalesce(max(clock_timestamp() - xact_start), '0')
+		FROM pg_sleep(0.002), pg_locks JOIN pg_stat_activity USING (pid)
+		WHERE relation = 'pages'::regclass AND mode = 'RowExclusiveLock' AND pid <> pg_backend_pid()`
 
 	writer := clustertest.Connect(b, url)
 	var hasEnded atomic.Bool
@@ -151,15 +152,12 @@ func measureTransaction(b *testing.B, url string, run func()) (m measuredTransac
 			_, err := writer.Exec(b.Context(), "UPDATE pages SET cents = 0 WHERE id = 1")
 			m.wait = max(m.wait, time.Since(startedAt))
 
-			var isLocked bool
-			err = cmp.Or(err, writer.QueryRow(b.Context(), isLockedSQL+" FROM pg_sleep(0.002)").Scan(&isLocked))
-			if err != nil {
+			var age time.Duration
+			if err = cmp.Or(err, writer.QueryRow(b.Context(), ageSQL).Scan(&age)); err != nil {
 				b.Error(err)
 				return
 			}
-			if isLocked {
-				m.locked += time.Since(startedAt)
-			}
+			m.took = max(m.took, age)
 		}
 	})
 

@@ -157,7 +157,7 @@ func (f fileWrites) findFirstDrop() int {
 	first, _ := ops.Find(f.all, func(e effects.Effect) bool {
 		dropsRule := (e.Object == effects.Constraint || e.Object == effects.Index) && !e.Cascades
 		maySet := e.Is(effects.Other) || e.Name == "set_config" || f.runsUnreadCode(e)
-		return maySet || e.Is(effects.Rename) || (e.Is(effects.Drop) && !dropsRule)
+		return maySet || e.Is(effects.Rename, effects.DropDefault) || (e.Is(effects.Drop) && !dropsRule)
 	})
 	return first.Statement
 }
