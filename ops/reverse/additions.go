@@ -70,6 +70,7 @@ func (c *counter) countAdditions(ctx context.Context, r *Reverse) {
 		if !destroyed.IsUnknown && checksum == a.Checksum {
 			continue
 		}
+		destroyed.IsUpperLimit = a.Column != "" && !a.IsUnwritten && r.MayWrite
 		appendCount(&c.since.Destroyed, destroyed)
 
 		if !destroyed.IsUnknown {

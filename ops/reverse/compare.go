@@ -117,8 +117,10 @@ func (s *saver) listComparisons(t SavedTable, copyName string) []string {
 	surviving := t.listSurvivingColumns()
 	buildDifferencesSQL := func(value func(SavedColumn) string) string {
 		return joinMapped(ops.Filter(surviving, t.copiesColumn), " || ", func(c SavedColumn) string {
-			return fmt.Sprintf("CASE WHEN %s IS DISTINCT FROM %s THEN %s ELSE '{}'::jsonb END",
-				copied(c), present(c), buildObjectSQL([]SavedColumn{c}, value))
+			together := t.listAssignedWith(c)
+			return fmt.Sprintf("CASE WHEN (%s) IS DISTINCT FROM (%s) THEN %s ELSE '{}'::jsonb END",
+				joinMapped(together, ", ", copied), joinMapped(together, ", ", present),
+				buildObjectSQL([]SavedColumn{c}, value))
 		})
 	}
 	wasSQL := buildDifferencesSQL(copied)
@@ -136,6 +138,16 @@ func (s *saver) listComparisons(t SavedTable, copyName string) []string {
 	return ops.Map(s.listJoins(t), func(joinSQL string) string {
 		return insertSQL + fmt.Sprintf(compareSQL, keySQL, buildObjectSQL(t.Columns, copied), wasSQL,
 			buildObjectSQL(surviving, present), buildDifferencesSQL(present), copyName, joinSQL)
+	})
+}
+
+// listAssignedWith includes the column itself. A weight that stays NULL is saved with its new unit, so that a later
+// weight keeps that unit.
+func (s SavedTable) listAssignedWith(c SavedColumn) []SavedColumn {
+	return ops.Filter(s.Columns, func(other SavedColumn) bool {
+		return other == c || slices.ContainsFunc(s.Assignments, func(columns []string) bool {
+			return slices.Contains(columns, c.Name) && slices.Contains(columns, other.Name)
+		})
 	})
 }
 

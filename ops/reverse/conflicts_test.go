@@ -37,6 +37,30 @@ func TestRowsThatCannotReturnAreNamedAndTheOthersReturn(t *testing.T) {
 			want:  "1kg 12000g 3kg",
 		},
 		{
+			name:  "an edit of a value that the statement had left the same keeps the row whole",
+			sql:   "UPDATE parcels SET max_weight = max_weight * 1000, unit = 'g' WHERE id < 4",
+			later: "UPDATE parcels SET max_weight = 12000 WHERE id = 2",
+			card:  "kept 1 parcels",
+			named: "parcels 2",
+			query: "SELECT string_agg(concat(max_weight, unit), ' ' ORDER BY id) FROM parcels WHERE id < 4",
+			want:  "kg 12000g kg",
+		},
+		{
+			name: "the same holds for a copied table",
+			sql: `INSERT INTO parcels (id, code) VALUES (2, '')
+				ON CONFLICT (id) DO UPDATE SET (max_weight, unit) = (NULL, 'g')`,
+			later: "UPDATE parcels SET max_weight = 12000 WHERE id = 2",
+			card:  "kept 1 parcels",
+			named: "parcels 2",
+		},
+		{
+			name:  "the columns of different statements are independent",
+			sql:   "UPDATE parcels SET unit = 'g' WHERE id = 2; UPDATE parcels SET max_weight = 9 WHERE id = 3",
+			later: "UPDATE parcels SET max_weight = 12 WHERE id = 2",
+			query: "SELECT concat(max_weight, unit) FROM parcels WHERE id = 2",
+			want:  "12kg",
+		},
+		{
 			name:  "a later time of the last edit is no conflict",
 			sql:   "UPDATE parcels SET weight = 0, updated_at = now() AT TIME ZONE 'UTC' WHERE id < 3",
 			later: "UPDATE parcels SET unit = 't', updated_at = '2100-01-01' WHERE id = 2",

@@ -152,6 +152,25 @@ func (f fileWrites) skipUnassignedColumns(t *SavedTable) {
 	}
 }
 
+// listAssignments returns the surviving columns of each statement that sets several.
+func (f fileWrites) listAssignments(t SavedTable) (assignments [][]string) {
+	for i := range f.Script.Statements {
+		isAssigned := func(c SavedColumn) bool {
+			return slices.ContainsFunc(f.byStatement[i], func(e effects.Effect) bool {
+				isOfColumn := e.Name == ops.UnquoteName(c.Name) || e.Name == ops.UnquoteName(c.NameAfter)
+				return e.Is(effects.Update) && isOfColumn && isOfTable(e, t.Name, t.NameAfter)
+			})
+		}
+
+		columns := ops.Map(ops.Filter(t.listSurvivingColumns(), isAssigned), getNameBefore)
+		isKnown := slices.ContainsFunc(assignments, func(known []string) bool { return slices.Equal(known, columns) })
+		if len(columns) > 1 && !isKnown {
+			assignments = append(assignments, columns)
+		}
+	}
+	return assignments
+}
+
 // findFirstDrop returns the first statement that may drop values, or change a name or a setting.
 func (f fileWrites) findFirstDrop() int {
 	first, _ := ops.Find(f.all, func(e effects.Effect) bool {

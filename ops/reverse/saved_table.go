@@ -20,6 +20,7 @@ type SavedTable struct {
 	MayGetRows    bool  // the saver then searches the table for them
 	Bytes         int64 // at the last check
 
+	Assignments  [][]string // the columns that one statement sets together
 	Triggers     []Trigger
 	ForeignKeys  []ForeignKey // from and to this table
 	UniqueKeys   []UniqueKey
@@ -163,6 +164,7 @@ func (r *Reverse) addTable(file fileWrites, table *object, isWritten bool, metho
 		return newReason("It renames the value of an enum, and also writes rows.")
 	}
 	file.skipUnassignedColumns(&saved)
+	saved.Assignments = file.listAssignments(saved)
 	saved.MayGetRows = method == byStatement && slices.ContainsFunc(file.all, func(e effects.Effect) bool {
 		return e.Is(effects.Insert) && isOfTable(e, saved.Name, saved.NameAfter)
 	})

@@ -35,6 +35,7 @@ type Count struct {
 	Table, Column string // for people; Column may be empty
 	Rows          int64
 	IsUnknown     bool // PostgreSQL could not count them in time
+	IsUpperLimit  bool // it includes rows of which only other columns were edited
 
 	Keys      []string // of the first saved rows; empty if keys may say something about people
 	ValuesSQL string   // selects the old, migrated and present values of saved rows; see JoinValueQueries

@@ -63,8 +63,8 @@ func ReadUnreturnedRows(reverses []*Reverse) func(context.Context, *pgx.Conn) ([
 func (c *counter) nameRows(
 	ctx context.Context, counts *[]Count, found Count, r *Reverse, t SavedTable, fromSQL string,
 ) {
-	const rowsSQL = `SELECT count(*), (array_agg(k.key ORDER BY k.key))[:%d],
-		(array_agg(k.ctid ORDER BY k.key))[:%d]::text FROM %s`
+	const rowsSQL = `SELECT count(*), (array_agg(k.key ORDER BY length(k.key::text), k.key))[:%d],
+		(array_agg(k.ctid ORDER BY length(k.key::text), k.key))[:%d]::text FROM %s`
 
 	var keys []map[string]string
 	var addresses *string
