@@ -120,6 +120,7 @@ func (m migrationPreview) timeLocksOfReverse(step int) (warning []lint.Finding) 
 	var blocked lint.BlockedTime
 	for i, statement := range slices.Backward(m.steps[step].Script.Statements) {
 		work := &m.WorkByStep[step][i]
+		work.HasUncheckedRows = work.HasUncheckedRows && !m.returnsValues(step, i) // refused rows are skipped
 		if !work.IsMeasured && (work.MayTakeLonger || work.Duration > 0) && m.returnsValues(step, i) {
 			work.Duration = time.Duration(untimedRows) * returnRowTime
 			work.MayTakeLonger = false
@@ -148,6 +149,9 @@ func (m migrationPreview) timeLocksOfReverse(step int) (warning []lint.Finding) 
 func (m migrationPreview) buildLossFinding(count reverse.Count, step int) lint.Finding {
 	loss := lint.Finding{Rule: "drop-table", Level: lint.Warning, Step: step, Statement: -1, LosesData: true}
 	rows := answer.FormatGroupedCount(count.Rows, "row")
+	if count.IsUpperLimit {
+		rows = "at most " + rows
+	}
 	switch {
 	case count.IsUnknown:
 		loss.Message = fmt.Sprintf("dbbot could not count what was written to %s since.", describeColumn(count))

@@ -73,7 +73,7 @@ func (m migrationPreview) describeSavedChanges(t reverse.SavedTable) string {
 		case len(unreturned) == 1 && !unreturned[0].IsUnknown && rows == t.Updated+t.Deleted+t.Inserted:
 			rows -= unreturned[0].Rows
 		case len(unreturned) > 0:
-			limit = "up to "
+			limit = "at most "
 		}
 		if rows > 0 {
 			sentences = append(sentences, fmt.Sprintf(format, limit+answer.FormatGroupedCount(rows, "row"), table))
