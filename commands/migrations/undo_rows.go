@@ -128,7 +128,9 @@ func (m migrationPreview) unreturnedRowsSection() *answer.Section {
 	}
 	for _, count := range since.Orphans {
 		format := "The reference stays empty in %s, because its target was deleted since"
-		if count.IsDeleted {
+		if count.IsDangling {
+			format = "A foreign key may return as NOT VALID, because the parent of %s was deleted since"
+		} else if count.IsDeleted {
 			format = "Undo cannot return %s or rows that depend on them, because the parent was deleted since"
 		}
 		lines = append(lines, describeRows(format, count))

@@ -170,6 +170,27 @@ func TestRowsThatCannotReturnAreNamedAndTheOthersReturn(t *testing.T) {
 	}
 }
 
+func TestForeignKeyReturnsUncheckedIfARowWithoutItsParentMustStay(t *testing.T) {
+	t.Parallel()
+	testkit.SkipIfShort(t)
+	for _, sql := range []string{
+		"ALTER TABLE orders DROP CONSTRAINT orders_customer_id_fkey; UPDATE orders SET customer_id = -customer_id",
+		"ALTER TABLE orders DROP customer_id",
+	} {
+		s := newShop(t, "")
+		s.migrate(sql)
+		s.write("DELETE FROM customers WHERE id = 10")
+		s.differingObject = "constraint orders_customer_id_fkey on orders"
+
+		if orphans := s.undo(nil).Orphans; len(orphans) != 1 || orphans[0].Rows != 3 || !orphans[0].IsDangling {
+			t.Errorf("%s: orphans = %+v, want three that keep their reference", sql, orphans)
+		}
+		clustertest.Exec(t, s.url, "DELETE FROM orders WHERE abs(customer_id) = 10",
+			"ALTER TABLE orders VALIDATE CONSTRAINT orders_customer_id_fkey")
+		s.expectTwin()
+	}
+}
+
 func TestQueryShowsOldMigratedAndPresentValues(t *testing.T) {
 	t.Parallel()
 	s := newShop(t, parcelsSQL)

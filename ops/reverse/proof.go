@@ -137,8 +137,7 @@ const omitForeignKeysSQL = `DO $$ DECLARE f record; written regclass[] := %s; BE
 // omitForeignKeys is for a copy that lacks parents of its rows. The proof on the schema has covered those keys.
 func (p *proof) omitForeignKeys(ctx context.Context, r *Reverse) error {
 	r.Last = ops.Filter(r.Last, func(sql string) bool {
-		addsKey := strings.HasPrefix(sql, "ALTER TABLE ") && strings.Contains(sql, " FOREIGN KEY (")
-		return !addsKey && !strings.HasPrefix(sql, "COMMENT ON CONSTRAINT ")
+		return !addsForeignKey(sql) && !strings.HasPrefix(sql, "COMMENT ON CONSTRAINT ")
 	})
 	for i, t := range r.Tables {
 		r.Tables[i].ForeignKeys = ops.Filter(t.ForeignKeys, func(key ForeignKey) bool { return !key.ReturnsLast })

@@ -54,6 +54,9 @@ type shop struct {
 	onPhase     func(phase string)
 	afterSaving func() // the rows of a statement; may be nil
 	earlierWait apply.Wait
+
+	rehearsesUndo   bool
+	differingObject string // that the check after an undo should find
 }
 
 func newShop(t testing.TB, moreSQL string) *shop {
@@ -234,12 +237,20 @@ func (s *shop) undo(values map[string]string) reverse.LaterWrites {
 	_, status := s.readStatus()
 	steps, err := status.WithReverses(reversed).PlanUndo(int64(s.requests), s.upSteps[0].From)
 	testkit.FailOnError(s.t, err)
+	if s.rehearsesUndo {
+		session := s.service.NewSession("shop")
+		trace := session.Rehearse(s.t.Context(), review.ToParsedSteps(apply.ParseSteps(steps)), review.Merged)
+		session.Close()
+		if trace.Failure != nil {
+			s.t.Errorf("the rehearsal of the undo failed: %+v", trace.Failure)
+		}
+	}
 	testkit.FailOnError(s.t, s.runSteps(apply.ParseSteps(steps)))
 
 	var object string
 	read := reverse.FindRemainingDifference(s.recorders[0].History(), s.listReversesNewestFirst())
 	_, err = s.service.RunReadOnly(s.t.Context(), "shop", tablerows.StoreResult(&object, read))
-	if err != nil || object != "" {
+	if err != nil || object != s.differingObject {
 		s.t.Errorf("the check after the undo found %q, %v", object, err)
 	}
 	return since

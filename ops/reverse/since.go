@@ -44,6 +44,7 @@ type Count struct {
 	HasDefault bool
 	IsRequired bool
 	IsDeleted  bool // an orphan does not return; otherwise it loses its reference
+	IsDangling bool // it may keep a reference to no row, and its foreign key then returns as NOT VALID
 }
 
 // ReadLaterWrites returns a function for a read-only transaction. The reverses are sorted newest first. The function
@@ -279,7 +280,10 @@ func (c *counter) countOrphans(ctx context.Context, r *Reverse, t SavedTable) {
 		}
 
 		if fromSQL := c.buildOrphansSQL(r, t, key); fromSQL != "" {
-			c.nameRows(ctx, &c.since.Orphans, Count{IsDeleted: t.leavesOutOrphans(key)}, r, t, fromSQL)
+			isUpdated := func(c SavedColumn) bool { return slices.Contains(key.Columns, c.Name) }
+			mayStay := !t.hasAction(key) || slices.ContainsFunc(t.listUpdatedColumns(), isUpdated)
+			found := Count{IsDeleted: t.leavesOutOrphans(key), IsDangling: key.ReturnsLast && mayStay}
+			c.nameRows(ctx, &c.since.Orphans, found, r, t, fromSQL)
 		}
 	}
 }

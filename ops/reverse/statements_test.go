@@ -16,7 +16,10 @@ const messagesSQL = `CREATE TABLE messages (
 		is_read boolean NOT NULL DEFAULT false);
 	INSERT INTO messages SELECT n, CASE WHEN n % 1000 = 0 THEN 20 ELSE 1 END, repeat('x', 450)
 		FROM generate_series(1, 120000) n;
-	CREATE TABLE pins (id int PRIMARY KEY, message_id int REFERENCES messages ON DELETE SET NULL, note text);
+	CREATE TABLE pins (
+		id int PRIMARY KEY,
+		message_id int REFERENCES messages ON DELETE SET NULL,
+		note text NOT NULL);
 	INSERT INTO pins SELECT n, n * 1000, 'note' FROM generate_series(1, 100) n;
 	ANALYZE messages;`
 
@@ -26,6 +29,7 @@ func TestLimitCountsTheChangeAndNotTheTable(t *testing.T) {
 	const checksumSQL = `SELECT concat_ws(' ', (SELECT sum(hashtext(t::text)) FROM messages t),
 		(SELECT sum(hashtext((id, message_id, note)::text)) FROM pins t), (SELECT count(*) FROM customers))`
 	s := newShop(t, messagesSQL)
+	s.rehearsesUndo = true
 	want := clustertest.QueryText(t, s.url, checksumSQL)
 
 	for _, sql := range []string{
@@ -34,6 +38,7 @@ func TestLimitCountsTheChangeAndNotTheTable(t *testing.T) {
 		"UPDATE pins SET message_id = message_id + 1",
 		"DROP TABLE pins",
 		"ALTER TABLE pins DROP message_id",
+		"ALTER TABLE pins DROP note",
 		"INSERT INTO messages SELECT -id, id, 'new' FROM customers",
 		"ALTER TABLE messages RENAME body TO text; ALTER TABLE messages RENAME TO posts; " +
 			"UPDATE posts SET text = 'a' WHERE id > 119990; DELETE FROM posts WHERE id > 119995",

@@ -35,7 +35,25 @@ func (r *Reverse) FormatSQL(choices Choices) string {
 			values = append(values, restart)
 		}
 	}
-	return r.formatSQL(append(values, r.listRowStatements(choices)...), identities)
+	values = append(values, r.listRowStatements(choices)...)
+
+	if choices.AppliesDeletions {
+		r = r.clone()
+		r.Last = ops.Map(r.Last, tolerateOrphans)
+	}
+	return r.formatSQL(values, identities)
+}
+
+func addsForeignKey(sql string) bool {
+	return strings.HasPrefix(sql, "ALTER TABLE ") && strings.Contains(sql, " FOREIGN KEY (")
+}
+
+// tolerateOrphans lets a foreign key return although a row without its parent must stay. It then checks only new rows.
+func tolerateOrphans(sql string) string {
+	if !addsForeignKey(sql) {
+		return sql
+	}
+	return buildBlockSQL("BEGIN\n" + sql + ";\nEXCEPTION WHEN foreign_key_violation THEN\n" + sql + " NOT VALID;\nEND")
 }
 
 // listRowStatements removes the file's rows twice. They may hold a unique value of a returning row, but rows that
@@ -58,7 +76,8 @@ func (r *Reverse) listRowStatements(choices Choices) []string {
 
 		completing := r.listDroppedColumnUpdates(t, choices.Values)
 		if choices.AppliesDeletions {
-			completing = append(completing, ops.Map(t.listReturningKeys(), t.buildActionSQL)...)
+			keys := ops.Filter(t.listReturningKeys(), t.hasAction)
+			completing = append(completing, ops.Map(keys, t.buildActionSQL)...)
 		}
 		completions = append(completions, completing...)
 
@@ -286,6 +305,12 @@ const onDeleteSetNull = "n"
 // leavesOutOrphans reports whether a returning row without its parent stays out. Otherwise it loses its reference.
 func (s SavedTable) leavesOutOrphans(key ForeignKey) bool {
 	return s.survive(key.Columns) || (s.isDropped() && key.OnDelete != onDeleteSetNull)
+}
+
+// hasAction is false for a required column that returns. Its row keeps the reference to the missing parent.
+func (s SavedTable) hasAction(key ForeignKey) bool {
+	isRequired := func(name string) bool { return s.findColumn(name).IsRequired }
+	return s.leavesOutOrphans(key) || !slices.ContainsFunc(key.Columns, isRequired)
 }
 
 // listReturningKeys returns the foreign keys that were dropped with all their columns.

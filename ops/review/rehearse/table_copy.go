@@ -65,7 +65,7 @@ func (r *rehearsalRun) selectSmallTables(ctx context.Context, keys []string) (*s
 	}
 
 	s := &selectedTables{samples: map[string]string{}}
-	isUndo := slices.ContainsFunc(tables, liveTable.hasSavedRows)
+	isUndo := slices.ContainsFunc(tables, func(t liveTable) bool { return isUndoTable(t.Key) })
 	for _, t := range tables {
 		t.IsNeeded = t.IsNeeded || isUndo
 		if t.IsNeeded {
@@ -84,13 +84,11 @@ func (r *rehearsalRun) selectSmallTables(ctx context.Context, keys []string) (*s
 		}
 	}
 
-	if s.lacksRows { // an undo would try each saved row in vain
-		s.copied = slices.DeleteFunc(s.copied, liveTable.hasSavedRows)
+	if isUndo && s.lacksRows { // it would try each saved row in vain
+		s.copied = nil
 	}
 	return s, nil
 }
-
-func (l liveTable) hasSavedRows() bool { return isUndoTable(l.Key) }
 
 func isUndoTable(key string) bool {
 	return strings.HasPrefix(key, ownership.RecordSchema+"."+ownership.UndoTablePrefix)
