@@ -105,6 +105,10 @@ func (t *triggerSearch) visitFunction(ctx context.Context, oid int64) (isCompile
 	t.visitedFunctions[oid] = true
 
 	found := effects.OfFunction(definition)
+	unknown, hasUnknown := ops.Find(found, func(e effects.Effect) bool { return e.Is(effects.Unknown) })
+	if hasUnknown && unknown.Code != "" && (language == "sql" || language == "plpgsql") {
+		found = effects.ScanCode(unknown.Code)
+	}
 	for _, e := range found {
 		t.isIncomplete = t.isIncomplete || e.Is(effects.Unknown)
 		if !e.WritesRows() {

@@ -18,7 +18,10 @@ CREATE TABLE receipts (id int PRIMARY KEY, payment int REFERENCES payments);
 CREATE TABLE "Audit Log" (id serial PRIMARY KEY, note text);
 CREATE TABLE totals (sum int);
 INSERT INTO accounts VALUES (1, 150), (2, 0); INSERT INTO payments VALUES (1, 1, 100), (2, 1, 50); INSERT INTO receipts VALUES (1, 2); INSERT INTO totals VALUES (0);
-CREATE FUNCTION write_log(text) RETURNS text LANGUAGE sql AS $$INSERT INTO "Audit Log" (note) VALUES ($1) RETURNING note$$`
+CREATE FUNCTION write_log(text) RETURNS text LANGUAGE sql AS $$
+INSERT INTO "Audit Log" (note) VALUES ($1) RETURNING note$$;
+CREATE FUNCTION charge(c refcursor) RETURNS void LANGUAGE plpgsql AS $$
+BEGIN OPEN c FOR SELECT 1; CLOSE c; UPDATE accounts SET balance = 0 WHERE id = 1; END$$`
 
 func createTriggerSQL(definition, body string) string {
 	return "CREATE OR REPLACE FUNCTION react() RETURNS trigger LANGUAGE plpgsql AS $body$BEGIN " + body + "; RETURN coalesce(new, old); END$body$; " +
@@ -44,6 +47,10 @@ func TestTriggerChangesAreNamedBeforeAndAfterAndUndoneIfSaved(t *testing.T) {
 			"{[] [totals] false}", "[{{totals 1} false}]",
 		},
 		{"log through a function", afterAll, "PERFORM write_log(tg_op)", deleteFirst, `{[] ["Audit Log"] false}`, `[{{"Audit Log" 1} false}]`},
+		{
+			"function with a cursor as its argument", afterAll, "PERFORM charge('c')", deleteFirst,
+			"{[accounts] [] false}", "[{{accounts 1} true}]",
+		},
 		{"dynamic", afterAll, "EXECUTE 'UPDATE totals SET sum = 1'", deleteFirst, "{[] [] true}", "[{{totals 1} false}]"},
 		{
 			"cascade by hand", "TRIGGER react BEFORE DELETE ON payments", "DELETE FROM receipts WHERE payment = old.id", "DELETE FROM payments WHERE id = 2",

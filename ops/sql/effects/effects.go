@@ -2,8 +2,8 @@
 // change, rename or drop. It reads only the text. What the text does not show is an effect of its own, Unknown, for
 // which each caller has a rule.
 //
-// Read effects.go first. queries.go and definitions.go read syntax trees, code.go follows blocks and functions, and
-// tracker.go gives the net effect of many statements.
+// Read effects.go first. queries.go and definitions.go read syntax trees, code.go follows blocks and functions,
+// scan.go reads those that the parser refuses, and tracker.go gives the net effect of many statements.
 package effects
 
 import (

@@ -108,6 +108,23 @@ func TestFunctionsAreReadWithoutTheirTypes(t *testing.T) {
 	}
 }
 
+func TestScanFindsWritesAndCallsByKeywords(t *testing.T) {
+	for _, test := range [][2]string{
+		{`BEGIN new.updated_at := now(); RETURN new; END`, "call now"},
+		{`INSERT INTO public."Audit ""Log""" (a) SELECT 1`, `insert Audit "Log"`},
+		{`insert into Sums select 1 on conflict on constraint c do update set n = 1`, "insert sums, update sums"},
+		{`IF x THEN UPDATE ONLY a SET n = 1; ELSE DELETE FROM s.Ärger; END IF`, "update a, delete Ärger"},
+		{`MERGE INTO a USING b ON true WHEN MATCHED THEN UPDATE SET n = 1`, "insert a, update a, delete a"},
+		{`TRUNCATE TABLE a, b`, "truncate a, truncate b"},
+		{`SELECT 'DELETE FROM a', r.execute, "execute" FOR NO KEY UPDATE OF r -- UPDATE b`, ""},
+		{`DELETE FROM a; OPEN c FOR EXECUTE sql`, "delete a, unknown"},
+	} {
+		if got := strings.Join(ops.Map(ScanCode(test[0]), formatEffect), ", "); got != test[1] {
+			t.Errorf("%s: got %q, want %q", test[0], got, test[1])
+		}
+	}
+}
+
 func FuzzFunctionShowsWriteBeforeAnyText(f *testing.F) {
 	for _, rest := range []string{"", "EXECUTE sql;", "TRUNCATE a, b;", "'not closed", "END; BEGIN"} {
 		f.Add(rest)
