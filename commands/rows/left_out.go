@@ -44,7 +44,8 @@ func (t Tools) addDeletions(ctx context.Context, source *copySource, plan rowCha
 		if !slices.ContainsFunc(deletions, func(d restores.Deletion) bool { return d.Request == id }) {
 			return &ops.Error{
 				Message: "dbbot leaves out no rows of " + id.String() + ".",
-				Hint:    "Request the restore without “include”. Its card names the requests that have deleted rows.",
+				Hint: "Request the restore without “include”. " +
+					"Its card names the requests that have deleted rows.",
 			}
 		}
 	}
@@ -86,7 +87,10 @@ func parseRequestNumbers(typed string) (ids []approval.RequestID, _ error) {
 	for word := range strings.FieldsFuncSeq(typed, func(r rune) bool { return strings.ContainsRune("#, ", r) }) {
 		id, err := strconv.ParseInt(word, 10, 64)
 		if err != nil {
-			return nil, &ops.Error{Message: "“include” needs numbers of requests.", Hint: "For example: include=28,31"}
+			return nil, &ops.Error{
+				Message: "“include” needs numbers of requests.",
+				Hint:    "For example: include=28,31",
+			}
 		}
 		ids = append(ids, approval.RequestID(id))
 	}

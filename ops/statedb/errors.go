@@ -80,7 +80,8 @@ func explainError(err error) error {
 	case errors.Is(err, errPooler):
 		return explain(poolerMessage, poolerHint)
 	case errors.Is(err, errNewerSchema):
-		return explain("belongs to a newer version of dbbot", "Start the newer version here, or put back the copy from before the upgrade.")
+		return explain("belongs to a newer version of dbbot",
+			"Start the newer version here, or put back the copy from before the upgrade.")
 	case code != "":
 		known := errorTexts.Explain(code, err, "{url}", "state.url")
 		if known == nil {
