@@ -137,11 +137,6 @@ func (c *comparison) assignTypedValue(ctx context.Context, typed assignment) err
 	return nil
 }
 
-// findColumnName returns "" unless an expression is just a column.
-func findColumnName(value *pg.Node) string {
-	return strings.Join(sqltree.StringValues(value.GetColumnRef().GetFields()), ".")
-}
-
 // findTypedName prefers the name with the same capitals.
 func findTypedName(names []string, typed string) (string, bool) {
 	if slices.Contains(names, typed) {

@@ -136,7 +136,7 @@ func (c *Conn) historyChangeError(ctx context.Context, err error) error {
 		return nil
 	case ctx.Err() != nil:
 		return c.stoppedError(ctx, "Nothing was changed.")
-	case isLockTimeout(err):
+	case connect.IsLockTimeout(err):
 		return &ops.Error{Message: "Another session locks the migration history. Nothing was changed.", Hint: "See /db locks.", Cause: err}
 	}
 	return &ops.Error{Message: "The migration history could not be changed" + formatReason(err) + ". Nothing was changed.", Cause: err}

@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/snapshot"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
 // If an object differs from the baseline although the migration history has not changed, somebody has changed it outside
@@ -182,7 +183,7 @@ func (c *Conn) readDifferences(ctx context.Context, stored baseline, lockTimeout
 	reader.Settings["lock_timeout"] = milliseconds(lockTimeout)
 	err := reader.SendBatch(ctx, &batch).Close()
 	switch {
-	case isLockTimeout(err):
+	case connect.IsLockTimeout(err):
 		return compared, &ops.Error{Message: "Another session has locked a table.", Hint: "See /db locks.", Cause: err}
 	case err != nil:
 		return compared, c.ExplainReadError(err)

@@ -48,7 +48,7 @@ func (c *Conn) ReadHistory(ctx context.Context) (migrate.History, error) {
 	switch {
 	case isUnreadable:
 		return h, c.explainUnreadableHistory(unreadable)
-	case isLockTimeout(err) && running != nil: // Drizzle's table is locked, so that Drizzle waits for dbbot
+	case connect.IsLockTimeout(err) && running != nil: // Drizzle's table is locked, so that Drizzle waits for dbbot
 		return h, &ops.Error{Message: running.String(), Hint: "Its history can be read when the migration has ended.", Cause: err}
 	case err != nil:
 		return h, c.ExplainReadError(err)

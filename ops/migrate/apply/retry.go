@@ -200,7 +200,7 @@ func (conflict lockConflict) describe() string {
 
 // explainConflict returns the error of the last attempt. If dbbot has ended that attempt, it returns a lock timeout.
 func explainConflict(conflict lockConflict, attempts int, err error) error {
-	if isLockTimeout(err) || connect.SQLState(err) == pgerrcode.DeadlockDetected {
+	if connect.IsLockTimeout(err) || connect.SQLState(err) == pgerrcode.DeadlockDetected {
 		return err
 	}
 
@@ -229,8 +229,4 @@ func (r *run) noteRetries(p PreparedStep, retries int, order *lockOrder) {
 		return
 	}
 	r.addNote(note+" Locked first: ", order.listNames(), ".")
-}
-
-func isLockTimeout(err error) bool {
-	return connect.SQLState(err) == pgerrcode.LockNotAvailable
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/lockwait"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
 const (
@@ -216,7 +217,7 @@ func (r *run) passAutovacuum(ctx context.Context, w *tableWait, vacuums []lockwa
 		timeout := milliseconds(r.deadlockTimeout + lockTimeout)
 		err := r.exec(ctx, "BEGIN; SET LOCAL lock_timeout = "+timeout+"; "+lock.sql+"; COMMIT")
 		r.rollBack(ctx)
-		if isLockTimeout(err) {
+		if connect.IsLockTimeout(err) {
 			w.lastingVacuum = vacuum.Transaction
 			w.turn.RememberBlocker(vacuum.Transaction)
 			return false
