@@ -114,8 +114,7 @@ func (b *Bot) incidentGroups(i alarm.Incident) []string {
 		groups = append(groups, b.Policy.Rule(ops.RiskOperate, target).Allow...)
 	}
 	groups = slices.DeleteFunc(groups, func(group string) bool { return group == policy.Everyone })
-	slices.Sort(groups)
-	return slices.Compact(groups)
+	return ops.SortedUnique(groups)
 }
 
 func (b *Bot) findTarget(database string) (target ops.Target, found bool) {
@@ -132,8 +131,7 @@ func (b *Bot) mergeAlertGroups(databases []string) (groups []string) {
 	for _, database := range databases {
 		groups = append(groups, b.AlertGroups(database)...)
 	}
-	slices.Sort(groups)
-	return slices.Compact(groups)
+	return ops.SortedUnique(groups)
 }
 
 // alarmTokenPrefix begins the token of an incident's buttons. The same token is in the incident's message and in the answers of /db watch.

@@ -1,6 +1,9 @@
 package ops
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // Map converts each item. It returns nil if there are no items.
 func Map[A, B any](items []A, convert func(A) B) (results []B) {
@@ -26,4 +29,9 @@ func Find[A any](items []A, matches func(A) bool) (item A, isFound bool) {
 		return items[i], true
 	}
 	return item, false
+}
+
+// SortedUnique returns the items in order, and each of them once. It returns nil if there are no items.
+func SortedUnique[A cmp.Ordered](items []A) []A {
+	return slices.Compact(slices.Sorted(slices.Values(items)))
 }

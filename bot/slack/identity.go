@@ -57,8 +57,7 @@ func RequiredScopes() (required []string) {
 	for _, scopes := range scopesByMethod {
 		required = append(required, strings.Fields(scopes)...)
 	}
-	slices.Sort(required)
-	return slices.DeleteFunc(slices.Compact(required), func(scope string) bool { return scope == EmailScope })
+	return slices.DeleteFunc(ops.SortedUnique(required), func(scope string) bool { return scope == EmailScope })
 }
 
 func RequiredEvents() []string {

@@ -108,7 +108,7 @@ func (t Tools) describeLoss(
 			}
 		}
 	}
-	p.LostTables = slices.Compact(slices.Sorted(slices.Values(p.LostTables)))
+	p.LostTables = ops.SortedUnique(p.LostTables)
 
 	if offered, isFound := loss.ChooseBackup(kept, nil); isFound {
 		look := command.RewindLookInfo.Call(offered.ID, database)

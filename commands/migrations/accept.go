@@ -159,7 +159,7 @@ func (d DatabaseMigrations) listDifferences(holds []acceptableHold) (differences
 
 func listOpenNames(holds []acceptableHold) []string {
 	names := slices.Concat(ops.Map(holds, func(h acceptableHold) []string { return h.openNames })...)
-	return slices.Compact(slices.Sorted(slices.Values(names)))
+	return ops.SortedUnique(names)
 }
 
 func (d differences) limitTo(scope string) differences {

@@ -73,7 +73,7 @@ func describeAccessFailures(h harm.Harm) answer.Text {
 	for _, f := range h.AccessFailures {
 		roles, tables = append(roles, f.Roles...), append(tables, f.Table.String())
 	}
-	who := compare.FormatRoles(slices.Compact(slices.Sorted(slices.Values(roles))))
+	who := compare.FormatRoles(ops.SortedUnique(roles))
 	where := answer.TruncatedLiteralNames(slices.Compact(tables), maxTablesOfFailure)
 
 	first, verb := h.AccessFailures[0], "use"

@@ -42,8 +42,7 @@ func (m migrationPreview) describePossibleOverwrites() string {
 		return "This may change or remove values"
 	}
 
-	slices.Sort(columns)
-	return "This may change or remove values, such as those of " + answer.JoinNames(slices.Compact(columns))
+	return "This may change or remove values, such as those of " + answer.JoinNames(ops.SortedUnique(columns))
 }
 
 // listOverwrittenColumns returns the columns in which a migration may have replaced values, if its own down file undoes
@@ -68,6 +67,5 @@ func listOverwrittenColumns(s apply.PreparedStep) (columns []string) {
 		}
 		tracker.Track(e)
 	}
-	slices.Sort(columns)
-	return slices.Compact(columns)
+	return ops.SortedUnique(columns)
 }

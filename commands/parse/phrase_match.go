@@ -113,7 +113,7 @@ func (c CommandSet) listEnvironmentsInPhrase(m phraseMatch) []Word {
 
 // findPhrases returns the indexes of the phrases that have only these stems, in the order of the phrase table.
 func (c CommandSet) findPhrases(stems []string) (indexes []int) {
-	for _, stem := range slices.Compact(slices.Sorted(slices.Values(stems))) {
+	for _, stem := range ops.SortedUnique(stems) {
 		for _, index := range c.phrasesByFirstStem[stem] {
 			if c.phraseTable[index].hasOnlyStems(stems) {
 				indexes = append(indexes, index)
@@ -276,7 +276,7 @@ func (c CommandSet) nearestStem(typed, stem string) (nearest string) {
 
 // isLetterSwap reports whether two neighbouring letters of a short word are swapped, or one is doubled: "slwo", "lagg".
 func isLetterSwap(typed, known string) bool {
-	letters := func(s string) string { return string(slices.Compact(slices.Sorted(slices.Values([]rune(s))))) }
+	letters := func(s string) string { return string(ops.SortedUnique([]rune(s))) }
 	return letters(typed) == letters(known) && answer.EditDistance(typed, known) == 1
 }
 

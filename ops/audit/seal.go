@@ -9,7 +9,6 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -34,9 +33,8 @@ type Key struct {
 // *ops.Error and does not contain the text.
 func NewKey(secret ops.Secret) (Key, error) {
 	text := strings.TrimSpace(secret.Reveal())
-	distinctBytes := []byte(text)
-	slices.Sort(distinctBytes)
-	if len(text) < minKeyBytes || len(slices.Compact(distinctBytes)) < minDistinctBytes {
+	distinctBytes := ops.SortedUnique([]byte(text))
+	if len(text) < minKeyBytes || len(distinctBytes) < minDistinctBytes {
 		return Key{}, &ops.Error{
 			Message: fmt.Sprintf("The audit key is too weak. It needs at least %d random bytes.", minKeyBytes),
 			Hint:    "Create one with `openssl rand -hex 32`. Store it safely outside the database, because later checks need it.",

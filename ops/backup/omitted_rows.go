@@ -56,8 +56,7 @@ func (o OmittedTables) ListViews() (views []string) {
 	for _, table := range o {
 		views = append(views, table.Views...)
 	}
-	slices.Sort(views)
-	return slices.Compact(views)
+	return ops.SortedUnique(views)
 }
 
 // String names all tables for a message: "audit.events, request_logs".

@@ -132,6 +132,5 @@ func (h History) ListAppliedAfter(earlier time.Time) (names []string) {
 		}
 	}
 
-	slices.Sort(names)
-	return slices.Compact(names)
+	return ops.SortedUnique(names)
 }

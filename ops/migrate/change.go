@@ -118,8 +118,7 @@ func (f Folder) applyChanges(files FolderFiles, base, head folderState) (Change,
 
 	change := Change{Before: files, After: maps.Clone(files), AncestorID: ancestor.commit.ID}
 	names := slices.AppendSeq(slices.Collect(maps.Keys(head.files)), maps.Keys(ancestor.files))
-	slices.Sort(names)
-	for _, name := range slices.Compact(names) {
+	for _, name := range ops.SortedUnique(names) {
 		file, exists := head.files[name]
 		switch {
 		case file == ancestor.files[name], file == files[name]:

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/dbbot/dbbot/ops"
 )
 
 // Prisma 8 migrates to the emitted contract, which is beside the schema and so outside the folder. Its path is in
@@ -94,9 +96,8 @@ func (f *folderReader) choosePrisma8Target() {
 			targets = append(targets, m.prisma8.To)
 		}
 	}
-	slices.Sort(targets)
 
-	switch targets = slices.Compact(targets); {
+	switch targets = ops.SortedUnique(targets); {
 	case len(targets) == 1:
 		f.set.prisma8.target = targets[0]
 	case len(targets) == 0 && len(contracts) > 0:

@@ -108,7 +108,7 @@ func (l Locks) Tree() []*LockTreeNode {
 	for i := range l.Waits {
 		w := &l.Waits[i]
 		t.waitsByPID[w.PID] = w
-		for _, blocker := range slices.Compact(slices.Sorted(slices.Values(w.BlockerPIDs))) {
+		for _, blocker := range ops.SortedUnique(w.BlockerPIDs) {
 			t.waitersByBlocker[blocker] = append(t.waitersByBlocker[blocker], w)
 		}
 	}

@@ -170,6 +170,5 @@ func (e Evidence) listUsedRelations() []string {
 			}
 		}
 	}
-	slices.Sort(names)
-	return slices.Compact(names)
+	return ops.SortedUnique(names)
 }

@@ -44,8 +44,7 @@ func newCatalog(conn *pgx.Conn, maxRows int) *catalog {
 func (c *catalog) readTables(ctx context.Context, oids []int64) ([]*table, error) {
 	unknown := ops.Filter(oids, func(oid int64) bool { return c.tables[oid] == nil })
 	if len(unknown) > 0 {
-		slices.Sort(unknown)
-		if err := c.addTables(ctx, slices.Compact(unknown)); err != nil {
+		if err := c.addTables(ctx, ops.SortedUnique(unknown)); err != nil {
 			return nil, err
 		}
 	}

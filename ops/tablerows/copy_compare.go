@@ -218,7 +218,7 @@ func (t *tablePair) chooseColumns(typedNames []string) (chosen []string, err err
 			}
 		}
 	}
-	return sortedUnique(chosen), nil
+	return ops.SortedUnique(chosen), nil
 }
 
 // buildConditions returns the SQL that selects changed rows in the live table, and missing rows in the copy.

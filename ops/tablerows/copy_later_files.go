@@ -94,7 +94,7 @@ func (c *comparison) addEffectsOnTable(file *MissedFile, pair *tablePair, found 
 		isOfOtherColumns = len(written) > 0 && containsAll(others, written)
 	}
 
-	for _, name := range sortedUnique(written) {
+	for _, name := range ops.SortedUnique(written) {
 		canBeSet := slices.Contains(restored, name) && !slices.Contains(pair.live.KeyColumns, name)
 		if canBeSet && pair.newValuesSQL[name] == "" {
 			file.Unassigned = append(file.Unassigned, TableColumn{pair.Table, name})

@@ -88,7 +88,7 @@ type Deletion struct {
 func (c *comparison) indexDeletions(pair *tablePair) map[[keyDigestBytes]byte]int64 {
 	requests := map[[keyDigestBytes]byte]int64{}
 	for _, deletion := range c.source.Deletions {
-		for _, name := range sortedUnique([]string{pair.copied.Name, pair.Table}) {
+		for _, name := range ops.SortedUnique([]string{pair.copied.Name, pair.Table}) {
 			for digest := range slices.Chunk(deletion.Keys[name], keyDigestBytes) {
 				requests[[keyDigestBytes]byte(digest)] = deletion.Request
 			}

@@ -199,7 +199,7 @@ func (c *comparison) readSampleKeys(ctx context.Context, pair *tablePair) ([]str
 		return nil, err
 	}
 	last, err := queryTexts(ctx, c.copied.conn, buildQuery(pair.copied, " DESC"))
-	return sortedUnique(append(first, last...)), err
+	return ops.SortedUnique(append(first, last...)), err
 }
 
 func (c *comparison) readExamples(

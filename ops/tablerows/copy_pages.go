@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
@@ -56,7 +57,7 @@ func (c *comparison) compareSelectedRows(ctx context.Context, pair *tablePair) e
 	}
 
 	pair.MayMissRecreatedRows = len(pair.contentColumns) > 0
-	return c.compareKeys(ctx, pair, sortedUnique(slices.Concat(liveKeys, copiedKeys)))
+	return c.compareKeys(ctx, pair, ops.SortedUnique(slices.Concat(liveKeys, copiedKeys)))
 }
 
 // compareNextPage replaces the pair's differences by those of the next live rows that meet the condition.

@@ -193,8 +193,3 @@ func haveSameNames(a, b []string) bool { return containsAll(a, b) && containsAll
 func withoutNames(names, unwanted []string) []string {
 	return ops.Filter(names, func(name string) bool { return !slices.Contains(unwanted, name) })
 }
-
-// sortedUnique returns the names in order, and each of them once.
-func sortedUnique(names []string) []string {
-	return slices.Compact(slices.Sorted(slices.Values(names)))
-}

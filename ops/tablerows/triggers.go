@@ -246,12 +246,12 @@ func (s Statement) previewTriggers(ctx context.Context, c *catalog, events []tab
 		}
 	}
 
-	effect.Saved, effect.Unsaved = sortedUnique(effect.Saved), withoutNames(effect.Unsaved, effect.Saved)
-	return sortedUnique(search.names), effect, nil
+	effect.Saved, effect.Unsaved = ops.SortedUnique(effect.Saved), withoutNames(effect.Unsaved, effect.Saved)
+	return ops.SortedUnique(search.names), effect, nil
 }
 
 // unsavedEffect returns the effect if dbbot saves none of the tables.
 func (t *triggerSearch) unsavedEffect() TriggerEffect {
 	names := ops.Map(slices.Collect(maps.Keys(t.written)), func(written *table) string { return written.Name })
-	return TriggerEffect{Unsaved: sortedUnique(names), IsIncomplete: t.isIncomplete}
+	return TriggerEffect{Unsaved: ops.SortedUnique(names), IsIncomplete: t.isIncomplete}
 }

@@ -78,7 +78,7 @@ func (w *writePlan) checkConstraints(ctx context.Context, t *tablePlan) error {
 func (t *tablePlan) readStates(ctx context.Context, live *pgx.Conn, page []wantedRow) ([]rowState, error) {
 	constrained := t.table.constrainedColumns()
 	written := ops.Filter(constrained, func(name string) bool { return slices.Contains(t.columns, name) })
-	keyAndWritten := sortedUnique(slices.Concat(t.table.KeyColumns, written))
+	keyAndWritten := ops.SortedUnique(slices.Concat(t.table.KeyColumns, written))
 	wanted, err := t.source.readValues(ctx, listAddresses(page), keyAndWritten)
 	if err != nil {
 		return nil, err

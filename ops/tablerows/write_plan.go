@@ -248,12 +248,12 @@ func (w *writePlan) findTriggers(ctx context.Context) error {
 			}
 		}
 	}
-	w.preview.DisabledTriggers = sortedUnique(w.preview.DisabledTriggers)
+	w.preview.DisabledTriggers = ops.SortedUnique(w.preview.DisabledTriggers)
 
 	running, err := searchTriggers(ctx, w.catalog, withRunningTriggers, "")
 	if err != nil {
 		return err
 	}
-	w.preview.RunningTriggers, w.preview.TriggerEffect = sortedUnique(running.names), running.unsavedEffect()
+	w.preview.RunningTriggers, w.preview.TriggerEffect = ops.SortedUnique(running.names), running.unsavedEffect()
 	return nil
 }

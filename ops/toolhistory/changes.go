@@ -3,6 +3,8 @@ package toolhistory
 import (
 	"slices"
 	"strconv"
+
+	"github.com/dbbot/dbbot/ops"
 )
 
 // Change is the difference between two states of one history.
@@ -75,8 +77,7 @@ func (s State) CompareWith(earlier State) (comparison Comparison) {
 		}
 	}
 
-	slices.Sort(comparison.Unread)
-	comparison.Unread = slices.Compact(comparison.Unread)
+	comparison.Unread = ops.SortedUnique(comparison.Unread)
 	return comparison
 }
 

@@ -81,8 +81,7 @@ func (s State) HasEntries() bool {
 // ListTools has each name once.
 func (s State) ListTools() []string {
 	tools := ops.Map(s.Tables, func(t Table) string { return t.Tool })
-	slices.Sort(tools)
-	return slices.Compact(tools)
+	return ops.SortedUnique(tools)
 }
 
 // ExplainGap says why dbbot can miss a migration. It returns "" if all histories were read.

@@ -198,6 +198,5 @@ func listViews(tables []catalogueTable) (views []string) {
 	for _, table := range tables {
 		views = append(views, table.Views...)
 	}
-	slices.Sort(views)
-	return slices.Compact(views)
+	return ops.SortedUnique(views)
 }

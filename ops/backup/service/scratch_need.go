@@ -2,7 +2,6 @@ package service
 
 import (
 	"context"
-	"slices"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
@@ -19,7 +18,7 @@ var serialSettings = map[string]string{"max_parallel_maintenance_workers": "0", 
 
 // newScratchNeed says what a server needs to restore a backup from a stream. It asks for the backup's major version.
 func (s *Service) newScratchNeed(ctx context.Context, database string, m backup.Manifest) scratchserver.Need {
-	roleNames := slices.Compact(slices.Sorted(slices.Values(m.Roles)))
+	roleNames := ops.SortedUnique(m.Roles)
 	newRole := func(name string) scratchserver.Role { return scratchserver.Role{Name: name} }
 	need := scratchserver.Need{
 		Major: m.Server.Major,

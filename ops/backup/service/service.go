@@ -209,8 +209,7 @@ func (s *Service) listProvenPublicKeys(ctx context.Context, database string) ([]
 			keys = append(keys, b.LastVerification.ProvenKeys...)
 		}
 	}
-	slices.Sort(keys)
-	return slices.Compact(keys), err
+	return ops.SortedUnique(keys), err
 }
 
 // DescribeLowSpace returns a sentence if the store of a database will soon be full. It is empty if not, or if the free

@@ -199,8 +199,7 @@ func blobIDs(entries []treeEntry) (ids []string) {
 			ids = append(ids, e.id)
 		}
 	}
-	slices.Sort(ids)
-	return slices.Compact(ids)
+	return ops.SortedUnique(ids)
 }
 
 // fetchMissingFiles fetches the files that the scratch repository does not have yet, all at once. Otherwise git would fetch each of

@@ -76,8 +76,7 @@ func (c *Comparison) ListMissing(existsAfterMigrations map[string]bool) (names [
 			names = append(names, whole+table)
 		}
 	}
-	slices.Sort(names)
-	return slices.Compact(names)
+	return ops.SortedUnique(names)
 }
 
 func (c *Comparison) formatTable(column Column) string {

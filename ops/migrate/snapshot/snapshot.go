@@ -72,8 +72,7 @@ func (o Object) DescribeChangeFrom(old Object) string {
 			changes = append(changes, formatProperty(name)+": "+formatProperty(before)+" → "+formatProperty(after))
 		}
 	}
-	slices.Sort(changes)
-	return strings.Join(slices.Compact(changes), ", ")
+	return strings.Join(ops.SortedUnique(changes), ", ")
 }
 
 func formatProperty(value any) string {

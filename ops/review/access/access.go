@@ -97,7 +97,7 @@ var rules = []rule{
 
 // RuleNames are the names by which a file can allow a finding.
 func RuleNames() []string {
-	return slices.Compact(slices.Sorted(slices.Values(ops.Map(rules, func(r rule) string { return r.name }))))
+	return ops.SortedUnique(ops.Map(rules, func(r rule) string { return r.name }))
 }
 
 type review struct {
@@ -187,7 +187,7 @@ func (r *review) listRoles(o changedObject) []string {
 	roles := ops.Map(grants, func(g schema.Grant) string { return g.Role })
 	roles = append(roles, ops.Filter([]string{o.Before.Owner, o.After.Owner}, func(owner string) bool { return owner != "" })...)
 	roles = ops.Filter(roles, func(role string) bool { return !slices.Contains(r.after.Superusers, role) })
-	return slices.Compact(slices.Sorted(slices.Values(roles)))
+	return ops.SortedUnique(roles)
 }
 
 // addFinding completes a finding with the defaults of its rule. It ignores one without a message.

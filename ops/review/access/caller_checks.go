@@ -43,7 +43,7 @@ func listCalledNames(code string) (names []string) {
 	for _, match := range functionCall.FindAllStringSubmatch(code, -1) {
 		names = append(names, match[1], strings.ToLower(match[1]))
 	}
-	return slices.Compact(slices.Sorted(slices.Values(names)))
+	return ops.SortedUnique(names)
 }
 
 // findCallerChecks returns the names of the functions that tell who calls, or refuse some callers: is_admin(), and the functions

@@ -49,7 +49,7 @@ func (r *review) findAddedColumns() map[string][]column {
 // listChangedAndExtendedObjects also returns the tables that only get new columns.
 func (r *review) listChangedAndExtendedObjects() []changedObject {
 	keys := slices.AppendSeq(ops.Map(r.changed, func(o changedObject) string { return o.Key }), maps.Keys(r.addedColumns))
-	return r.pairObjects(slices.Compact(slices.Sorted(slices.Values(keys))))
+	return r.pairObjects(ops.SortedUnique(keys))
 }
 
 // changeColumns applies a CREATE TABLE or an ALTER TABLE.

@@ -67,7 +67,7 @@ func (r *review) checkPrivateColumns() {
 			continue
 		}
 
-		columns = slices.Compact(slices.Sorted(slices.Values(columns)))
+		columns = ops.SortedUnique(columns)
 		f := Finding{Table: o.Key, Why: publicKeyWarning(roles), SaferSQL: "-- move private columns to a table that only their owner can read"}
 		const format = "%s can read columns of %s that look private: %s."
 		f = f.withMessage(format, formatRoleList(roles), schema.DisplayName(o.Key), ops.JoinNames(columns, len(columns)))

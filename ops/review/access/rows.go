@@ -155,7 +155,7 @@ func (r *review) isIntendedLoss(o changedObject, role, privilege string, cause S
 
 // mergeAccessChanges merges the changes that have the same kind and the same key.
 func mergeAccessChanges(changes []accessChange, keyOf func(accessChange) string) (merged []accessChange) {
-	union := func(a, b []string) []string { return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b)))) }
+	union := func(a, b []string) []string { return ops.SortedUnique(slices.Concat(a, b)) }
 	positions := map[string]int{}
 	for _, c := range changes {
 		key := fmt.Sprint(c.accessChangeKind, keyOf(c))

@@ -90,7 +90,7 @@ func isSubset(some, all []string) bool { return len(listMissing(some, all)) == 0
 
 func listMissing(wanted, present []string) []string {
 	missing := ops.Filter(wanted, func(item string) bool { return !slices.Contains(present, item) })
-	return slices.Compact(slices.Sorted(slices.Values(missing)))
+	return ops.SortedUnique(missing)
 }
 
 // listTiedColumns returns the columns of the table in those parts of a condition that may depend on the caller, and are not negated.

@@ -74,7 +74,7 @@ func (w Workload) listActiveRoles() []string {
 	if len(roles) > 0 {
 		roles = append(roles, w.obsoleteRoles...)
 	}
-	return slices.Compact(slices.Sorted(slices.Values(roles)))
+	return ops.SortedUnique(roles)
 }
 
 // RecordedStatement is a statement as one role has sent it.

@@ -1,7 +1,6 @@
 package definition
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
@@ -43,8 +42,7 @@ func (v vocabulary) weigh(line codeLine, other vocabulary) (weight float64) {
 		}
 	}
 
-	slices.Sort(words)
-	for _, word := range slices.Compact(words) {
+	for _, word := range ops.SortedUnique(words) {
 		weight += float64(max(0, v.counts[word]-other.counts[word])) / float64(v.counts[word])
 	}
 	return weight

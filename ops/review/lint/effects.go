@@ -180,7 +180,7 @@ func (p *planCheck) listCauses(key string) []firedTrigger {
 // describeTriggers returns the end of a sentence, or "" if dbbot knows of no fired trigger.
 func (p *planCheck) describeTriggers(key string) string {
 	names := ops.Map(p.listCauses(key), func(t firedTrigger) string { return t.name })
-	names = slices.Compact(slices.Sorted(slices.Values(names)))
+	names = ops.SortedUnique(names)
 	if len(names) == 0 {
 		return ""
 	}

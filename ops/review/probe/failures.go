@@ -238,5 +238,5 @@ func (e *Examination) ListUntried(before *Examination, changedTables []string) (
 			names = append(names, cmp.Or(f.Name, strings.TrimPrefix(s.table, "public.")))
 		}
 	}
-	return slices.Compact(slices.Sorted(slices.Values(names)))
+	return ops.SortedUnique(names)
 }

@@ -104,5 +104,5 @@ func (e *Examination) ListMissedNames(c Coverage, findMissing func(code, message
 			}
 		}
 	}
-	return slices.Compact(slices.Sorted(slices.Values(names)))
+	return ops.SortedUnique(names)
 }

@@ -165,8 +165,7 @@ func listPossibleCalls(sql string) (calls []Effect) {
 // list has them as they are written, and in lower case.
 func (e Effect) ListWords() []string {
 	words := word.FindAllString(e.Code+" "+strings.ToLower(e.Code), -1)
-	slices.Sort(words)
-	return slices.Compact(words)
+	return ops.SortedUnique(words)
 }
 
 var word = lazyregexp.New(`[\pL_][\pL\pN_]*`)

@@ -109,8 +109,7 @@ func indexAccess(objects []backup.ObjectAccess) map[string]backup.ObjectAccess {
 
 func ListKeysOfBoth[V any](a, b map[string]V) []string {
 	keys := slices.AppendSeq(slices.Collect(maps.Keys(a)), maps.Keys(b))
-	slices.Sort(keys)
-	return slices.Compact(keys)
+	return ops.SortedUnique(keys)
 }
 
 func (ac accessComparison) comparePrivileges(want, got backup.ObjectAccess) {
@@ -124,7 +123,7 @@ func (ac accessComparison) comparePrivileges(want, got backup.ObjectAccess) {
 	var reasons, repairs []string
 	roles := append(ListKeysOfBoth(want.Privileges, got.Privileges),
 		ListKeysOfBoth(want.GrantOptions, got.GrantOptions)...)
-	for _, role := range slices.Compact(slices.Sorted(slices.Values(roles))) {
+	for _, role := range ops.SortedUnique(roles) {
 		w, g := ac.findGrant(role, want, got), ac.findGrant(role, got, want)
 		ownsOneSide := (role == want.Owner) != (role == got.Owner) // the report names a wrong owner
 		if w == g || ownsOneSide {

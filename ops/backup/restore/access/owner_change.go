@@ -41,7 +41,7 @@ func (o OwnerChange) ApplyToBackup(b backup.Backup) backup.Backup {
 
 	b.Owner = o.DatabaseOwner
 	b.Privileges = o.DatabasePrivileges
-	b.Owners = slices.Compact(slices.Sorted(slices.Values(ops.Map(b.Owners, o.replaceRole))))
+	b.Owners = ops.SortedUnique(ops.Map(b.Owners, o.replaceRole))
 	b.RoleSettings = replaceRoleKeys(o, b.RoleSettings)
 	b.Contents.ObjectAccess = ops.Map(b.Contents.ObjectAccess, o.applyToObject)
 	return b

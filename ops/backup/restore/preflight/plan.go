@@ -189,7 +189,7 @@ func (p *Plan) addExtensionNotes() {
 // checkRoles checks that all roles of the backup exist or can be created, and that dbbot's role can give objects to
 // their owners.
 func checkRoles(ctx context.Context, s *dbserver.Server, b backup.Backup, plan *Plan) error {
-	plan.MissingRoles = slices.Compact(slices.Sorted(slices.Values(plan.Omissions.missingRoles)))
+	plan.MissingRoles = ops.SortedUnique(plan.Omissions.missingRoles)
 	if len(plan.MissingRoles) > 0 && !s.CanCreateRoles {
 		plan.addFault("These roles do not exist there, and %s cannot create them: %s. "+
 			"Run CREATE ROLE … NOLOGIN for each, or give our role CREATEROLE.",
