@@ -56,12 +56,7 @@ func (i *interaction) answerAuthorisedQuestion(authorised authorisedCall) (quest
 		return questionAnswer{}, err
 	}
 	view = view.WithNotes(authorised.leftOutNotes...)
-	targets := slices.Clone(authorised.targets)
-	for _, target := range view.OtherTargets {
-		if !slices.Contains(targets, target) {
-			targets = append(targets, target)
-		}
-	}
+	targets := ops.AppendNew(slices.Clone(authorised.targets), view.OtherTargets...)
 	return questionAnswer{authorised.call.Call, view, targets}, nil
 }
 

@@ -35,3 +35,13 @@ func Find[A any](items []A, matches func(A) bool) (item A, isFound bool) {
 func SortedUnique[A cmp.Ordered](items []A) []A {
 	return slices.Compact(slices.Sorted(slices.Values(items)))
 }
+
+// AppendNew appends the items that the list does not have yet. It takes quadratic time, so it is for short lists.
+func AppendNew[A comparable](list []A, items ...A) []A {
+	for _, item := range items {
+		if !slices.Contains(list, item) {
+			list = append(list, item)
+		}
+	}
+	return list
+}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -182,9 +181,7 @@ func (s *Scheduler) forEachOutageMessage(ctx context.Context, failureLogText str
 // databaseNames returns the names of the databases, without duplicates.
 func databaseNames(down []problem.Problem) (names []string) {
 	for _, s := range down {
-		if !slices.Contains(names, s.Database) {
-			names = append(names, s.Database)
-		}
+		names = ops.AppendNew(names, s.Database)
 	}
 	return names
 }

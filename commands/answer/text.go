@@ -156,12 +156,7 @@ func (p Part) RecommendedStatements() (statements []string) {
 	case p.Table != nil:
 		texts = slices.Concat(p.Table.Rows...)
 	}
-	for _, statement := range slices.Concat(texts...).Statements() {
-		if !slices.Contains(statements, statement) {
-			statements = append(statements, statement)
-		}
-	}
-	return statements
+	return ops.AppendNew(statements, slices.Concat(texts...).Statements()...)
 }
 
 func MomentSpan(at time.Time) Span { return Span{Kind: Moment, When: at} }

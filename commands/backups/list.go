@@ -169,9 +169,7 @@ func ListBackups(s service.StoreContents, rules command.BackupRules) answer.View
 	view := answer.View{Title: "Backups in " + rules.StoreLocation}
 	var databases []string
 	for _, b := range s.Backups {
-		if !slices.Contains(databases, b.Database) {
-			databases = append(databases, b.Database)
-		}
+		databases = ops.AppendNew(databases, b.Database)
 	}
 	for _, database := range databases {
 		k := DatabaseBackups{Target: ops.Target{Database: database}, Rules: rules}

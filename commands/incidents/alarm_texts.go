@@ -64,9 +64,7 @@ func (ag alarmGroup) texts() problem.Definition {
 
 func (ag alarmGroup) databases() (names []string) {
 	for _, a := range ag {
-		if !slices.Contains(names, a.Database) {
-			names = append(names, a.Database)
-		}
+		names = ops.AppendNew(names, a.Database)
 	}
 	return names
 }

@@ -2,7 +2,6 @@ package incidents
 
 import (
 	"cmp"
-	"slices"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
@@ -148,9 +147,7 @@ func addFailure(observation problem.Problem, s postgres.Status) problem.Problem 
 		failure.Statements = append(failure.Statements, statement)
 
 		for _, refusal := range stopped.NewRefusals.Latest {
-			if !slices.Contains(failure.RefusedTexts, refusal.TextHash) {
-				failure.RefusedTexts = append(failure.RefusedTexts, refusal.TextHash)
-			}
+			failure.RefusedTexts = ops.AppendNew(failure.RefusedTexts, refusal.TextHash)
 		}
 	}
 

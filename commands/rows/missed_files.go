@@ -2,7 +2,6 @@ package rows
 
 import (
 	"context"
-	"slices"
 	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -92,9 +91,7 @@ func (r restoreCard) checkValuesAreChosen() error {
 	for _, file := range files {
 		for _, open := range file.Unassigned {
 			assignment := formatAssignment(open.Table, open.Column, "<SQL>")
-			if !slices.Contains(assignments, assignment) {
-				assignments = append(assignments, assignment)
-			}
+			assignments = ops.AppendNew(assignments, assignment)
 		}
 	}
 

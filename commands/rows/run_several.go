@@ -111,9 +111,7 @@ func summarizeStatements(statements []script.Statement, ownRows []tablerows.Chan
 		if rowsByVerb[verb] == 0 {
 			verbs = append(verbs, verb)
 		}
-		if !slices.Contains(tables, own.Table) {
-			tables = append(tables, own.Table)
-		}
+		tables = ops.AppendNew(tables, own.Table)
 		rowsByVerb[verb] += own.Rows
 	}
 	if len(verbs) == 0 {

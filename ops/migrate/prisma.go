@@ -146,9 +146,7 @@ func (s *Status) setVersionAndFailedFromPrismaRows() (rowsByName map[string]Hist
 		switch {
 		case row.hasFailed():
 			row.Dirty = true
-			if !slices.Contains(s.Failed, row.Name) {
-				s.Failed = append(s.Failed, row.Name)
-			}
+			s.Failed = ops.AppendNew(s.Failed, row.Name)
 		case row.isApplied():
 			s.CurrentVersion = row.Name
 		default:

@@ -23,9 +23,7 @@ func (c *Correction) Error() string { return "a name of the statement is wrong" 
 func (c *Correction) Unwrap() error { return ErrStatement }
 
 func (c *Correction) addName(sql string) {
-	if !slices.Contains(c.Names, sql) {
-		c.Names = append(c.Names, sql)
-	}
+	c.Names = ops.AppendNew(c.Names, sql)
 }
 
 func (c *Correction) toError(message, moreHints string) *ops.Error {

@@ -156,9 +156,7 @@ func (c *comparison) leaveOutDeletedRows(ctx context.Context, pair *tablePair, r
 
 			rows.remove(address)
 			pair.deleted.add(address)
-			if !slices.Contains(pair.DeletedBy, request) {
-				pair.DeletedBy = append(pair.DeletedBy, request)
-			}
+			pair.DeletedBy = ops.AppendNew(pair.DeletedBy, request)
 			return nil
 		})
 		if err != nil {

@@ -65,9 +65,7 @@ func FindRestorableTables(typedNames []string) func(context.Context, *pgx.Conn) 
 			if err != nil {
 				return nil, err
 			}
-			if !slices.Contains(names, t.Name) {
-				names = append(names, t.Name)
-			}
+			names = ops.AppendNew(names, t.Name)
 		}
 		return names, nil
 	}

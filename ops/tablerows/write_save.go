@@ -66,9 +66,7 @@ func (t *tablePlan) buildPageQuery(page []wantedRow, objectType string) (sql str
 	var groups []*writeGroup
 	groupNumbers := make([]int32, len(page))
 	for i, row := range page {
-		if !slices.Contains(groups, row.writeGroup) {
-			groups = append(groups, row.writeGroup)
-		}
+		groups = ops.AppendNew(groups, row.writeGroup)
 		groupNumbers[i] = int32(slices.Index(groups, row.writeGroup))
 	}
 

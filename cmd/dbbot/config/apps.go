@@ -158,9 +158,7 @@ func (c *checker) refuseLiteralToken(path, variable string) {
 func (c Config) RequiredVariables(a App) []string {
 	names := slices.Clone(a.Env)
 	for _, s := range c.Database(a.Database).Secrets {
-		if !slices.Contains(names, s.Name) {
-			names = append(names, s.Name)
-		}
+		names = ops.AppendNew(names, s.Name)
 	}
 	return names
 }

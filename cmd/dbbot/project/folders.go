@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 )
 
@@ -44,11 +45,8 @@ func listSearchedFolders(migrationsDir string) (nearby, packages []string) {
 	}
 
 	nearby = foldersUpToCheckoutRoot(".")
-	for _, folder := range listFoldersAbove(terminal.AbsolutePath(migrationsDir), terminal.AbsolutePath(root)) {
-		if !slices.Contains(nearby, folder) {
-			nearby = append(nearby, folder)
-		}
-	}
+	above := listFoldersAbove(terminal.AbsolutePath(migrationsDir), terminal.AbsolutePath(root))
+	nearby = ops.AppendNew(nearby, above...)
 	if !isCheckoutRoot(root) {
 		return nearby, nil
 	}
@@ -94,9 +92,7 @@ func ListLocalPackages() []string {
 
 	for _, dir := range ListPackages(root) {
 		dir = pathFromCurrentFolder(terminal.AbsolutePath(filepath.Join(root, dir)))
-		if !slices.Contains(folders, dir) {
-			folders = append(folders, dir)
-		}
+		folders = ops.AppendNew(folders, dir)
 	}
 	return folders
 }

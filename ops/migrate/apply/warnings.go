@@ -1,10 +1,10 @@
 package apply
 
 import (
-	"slices"
-
 	"github.com/jackc/pgerrcode"
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/dbbot/dbbot/ops"
 )
 
 // maxStepWarnings limits the memory for a step that warns about every row.
@@ -22,8 +22,6 @@ func (c *Conn) keepWarning(_ *pgconn.PgConn, notice *pgconn.Notice) {
 func (r *run) reportWarnings(p PreparedStep) {
 	for _, warning := range r.warnings {
 		message, _ := RedactServerError((*pgconn.PgError)(warning), string(p.Step.File().SQL))
-		if !slices.Contains(r.report.Warnings, message) {
-			r.report.Warnings = append(r.report.Warnings, message)
-		}
+		r.report.Warnings = ops.AppendNew(r.report.Warnings, message)
 	}
 }

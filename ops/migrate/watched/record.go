@@ -80,9 +80,7 @@ func (r *Record) AddReading(source string, present toolhistory.State, now time.T
 		if event.IsReplaced {
 			change.Kind = Replaced
 		}
-		if !slices.Contains(r.Changes, change) {
-			r.Changes = append(r.Changes, change)
-		}
+		r.Changes = ops.AppendNew(r.Changes, change)
 	}
 	r.State = present
 	r.Changes = r.Changes[max(0, len(r.Changes)-maxChanges):]

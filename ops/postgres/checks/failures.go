@@ -111,13 +111,8 @@ func NameRefusal(refusals postgres.Refusals) string {
 	return ops.Printable(refusals.Latest[0].Name, maxStatementNameRunes)
 }
 
-func nameOtherStatements(statements []postgres.StoppedStatement) (names []string) {
-	for _, name := range ops.Map(statements, nameStatement) {
-		if !slices.Contains(names, name) {
-			names = append(names, name)
-		}
-	}
-	return names[1:]
+func nameOtherStatements(statements []postgres.StoppedStatement) []string {
+	return ops.AppendNew(nil, ops.Map(statements, nameStatement)...)[1:]
 }
 
 func describeChange(failures postgres.Failures) string {

@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -191,9 +190,7 @@ func (s sessionReadings) checkPrivileges(f *ops.Finding) {
 	var hidden, grants []string
 	for _, step := range s.MissingPrivileges.Value {
 		grants = append(grants, step.SQL+";")
-		if !slices.Contains(hidden, step.Reveals) {
-			hidden = append(hidden, step.Reveals)
-		}
+		hidden = ops.AppendNew(hidden, step.Reveals)
 	}
 	f.Summary = "sufficient to read everything"
 	if len(hidden) > 0 {

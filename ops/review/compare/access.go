@@ -114,16 +114,8 @@ func mergeFailures(failures []AccessFailure, common func(AccessFailure) []string
 			merged = append(merged, f)
 			continue
 		}
-		merged[i].Roles, merged[i].Commands = appendNew(merged[i].Roles, f.Roles...), appendNew(merged[i].Commands, f.Commands...)
+		merged[i].Roles = ops.AppendNew(merged[i].Roles, f.Roles...)
+		merged[i].Commands = ops.AppendNew(merged[i].Commands, f.Commands...)
 	}
 	return merged
-}
-
-func appendNew(list []string, items ...string) []string {
-	for _, item := range items {
-		if !slices.Contains(list, item) {
-			list = append(list, item)
-		}
-	}
-	return list
 }

@@ -81,7 +81,7 @@ func describeActions(failures []probe.Failure) string {
 		if f.Table == probe.UsersTable {
 			return userActions[f.Command]
 		}
-		tables, commands = appendNew(tables, TableKey(f.Table).String()), appendNew(commands, f.Command)
+		tables, commands = ops.AppendNew(tables, TableKey(f.Table).String()), ops.AppendNew(commands, f.Command)
 	}
 
 	if len(commands) > 1 {

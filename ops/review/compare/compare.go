@@ -220,7 +220,7 @@ func takeSnapshot(ctx context.Context, conn *pgx.Conn, application Application, 
 	}
 
 	s.probes, err = probe.Examine(ctx, conn.PgConn(), s.catalogue, application.Options)
-	s.untriedRoles = appendNew(s.untriedRoles, s.probes.UntriedRoles...)
+	s.untriedRoles = ops.AppendNew(s.untriedRoles, s.probes.UntriedRoles...)
 	return s, err
 }
 

@@ -51,7 +51,7 @@ func (s *Snapshot) removeObsoleteStatements(ctx context.Context, conn *pgx.Conn)
 	for i, recorded := range workload.Statements {
 		if statement, isRefused := refused[i]; isRefused && s.isObsolete(statement, unknownNames) {
 			workload.Total--
-			workload.obsoleteRoles = appendNew(workload.obsoleteRoles, recorded.Role)
+			workload.obsoleteRoles = ops.AppendNew(workload.obsoleteRoles, recorded.Role)
 			continue
 		}
 		kept = append(kept, recorded)

@@ -3,7 +3,6 @@ package load
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
@@ -61,10 +60,6 @@ func (r *restoreRun) createWithNearestCollation(ctx context.Context, sql string,
 	if len(replacements) == 0 || r.execWithSearchPath(ctx, changedSQL, "") != nil {
 		return false
 	}
-	for _, replacement := range replacements {
-		if !slices.Contains(r.outcome.IncompleteObjects, replacement) {
-			r.outcome.IncompleteObjects = append(r.outcome.IncompleteObjects, replacement)
-		}
-	}
+	r.outcome.IncompleteObjects = ops.AppendNew(r.outcome.IncompleteObjects, replacements...)
 	return true
 }
