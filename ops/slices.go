@@ -45,3 +45,13 @@ func AppendNew[A comparable](list []A, items ...A) []A {
 	}
 	return list
 }
+
+// Without returns the items that are not among the unwanted ones, or nil.
+func Without[A comparable](items, unwanted []A) []A {
+	return Filter(items, func(item A) bool { return !slices.Contains(unwanted, item) })
+}
+
+// ContainsAny reports whether two lists have an item in common.
+func ContainsAny[A comparable](items, wanted []A) bool {
+	return slices.ContainsFunc(items, func(item A) bool { return slices.Contains(wanted, item) })
+}

@@ -67,12 +67,13 @@ func (c CommandSet) reportsTrouble(words []Word, matches []phraseMatch) bool {
 	}
 
 	meansStatus := len(matches) == 0 || matches[0].Path == command.StatusInfo.Path && !matches[0].isPath
-	return hasFailureWord(texts) || meansStatus && !containsAny(texts, healthWords) || complainsAboutFeature(words, matches)
+	return hasFailureWord(texts) || (meansStatus && !ops.ContainsAny(texts, healthWords)) ||
+		complainsAboutFeature(words, matches)
 }
 
 // asksAboutApplication reports whether a sentence asks for the present state of the application: "is the site down?".
 func asksAboutApplication(words []Word, path string) bool {
-	return slices.Contains(currentStateQuestions, path) && containsAny(plainTexts(words), applicationWords)
+	return slices.Contains(currentStateQuestions, path) && ops.ContainsAny(plainTexts(words), applicationWords)
 }
 
 // listComplaintDatabases returns the databases that a sentence names. Unless it is clearly only about these, it is also
@@ -112,12 +113,12 @@ func (c CommandSet) locatesFailureAtName(words []Word) bool {
 	texts := plainTexts(words)
 	failures := ops.Filter(texts, func(text string) bool { return slices.Contains(allFailureWords, text) })
 	i := slices.IndexFunc(words, func(w Word) bool { return len(c.listNamedDatabases([]Word{w})) > 0 })
-	if i < 0 || len(failures) > 1 || containsAny(texts, contrastWords) {
+	if i < 0 || len(failures) > 1 || ops.ContainsAny(texts, contrastWords) {
 		return false
 	}
 
 	if i > 0 && slices.Contains([]string{"on", "in"}, texts[i-1]) {
-		return !containsAny(texts[:i], []string{"since", "after", "because"})
+		return !ops.ContainsAny(texts[:i], []string{"since", "after", "because"})
 	}
 	predicate, _ := ops.Find(texts[i+1:], func(text string) bool {
 		return !slices.Contains(command.ComplaintSubjects, text)
@@ -161,7 +162,7 @@ func plainTexts(words []Word) []string {
 var allFailureWords = slices.Concat(failureWords, troubleWords, impossibleWords, []string{"isnt", "why"})
 
 func hasFailureWord(texts []string) bool {
-	return containsAny(texts, allFailureWords) || saysNothingWorks(texts) || saysItTakesLong(texts)
+	return ops.ContainsAny(texts, allFailureWords) || saysNothingWorks(texts) || saysItTakesLong(texts)
 }
 
 var (
@@ -176,7 +177,7 @@ func saysItTakesLong(texts []string) bool {
 	if i < 1 { // as the first word, it is an order
 		return false
 	}
-	return containsAny(texts[i+1:min(i+1+maxDistance, len(texts))], longTimeWords)
+	return ops.ContainsAny(texts[i+1:min(i+1+maxDistance, len(texts))], longTimeWords)
 }
 
 // saysNothingWorks is true for "nothing loads" and "nothing is working", but not for "nothing to migrate".
@@ -187,8 +188,4 @@ func saysNothingWorks(texts []string) bool {
 	}
 	next, _ := ops.Find(texts[i+1:], func(text string) bool { return text != "is" && text != "will" })
 	return slices.Contains(customerActions, next)
-}
-
-func containsAny(texts, list []string) bool {
-	return slices.ContainsFunc(texts, func(text string) bool { return slices.Contains(list, text) })
 }

@@ -135,7 +135,7 @@ func (c CommandSet) isAboutSomethingElse(words []Word) bool {
 func (c CommandSet) interpretUnmatched(words []Word) (command.BoundCall, error) {
 	status, unquoted := c.indexOf(command.StatusInfo.Path), splitQuotedTexts(words)
 	texts := plainTexts(words)
-	namesFailure := containsAny(texts, failureWords) || saysItTakesLong(texts)
+	namesFailure := ops.ContainsAny(texts, failureWords) || saysItTakesLong(texts)
 	switch {
 	case len(unquoted) > len(words) && c.isQuestion(unquoted): // people quote error messages
 		return c.interpretWords(unquoted)

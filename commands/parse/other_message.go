@@ -63,7 +63,7 @@ func RefersToMessage(line string, call command.BoundCall, parseErr error) bool {
 	case len(texts) == 0, strings.Trim(line, "? ") == "":
 		return true
 	case texts[0] == command.ExplainInfo.Path && len(texts) > 1: // a statement may follow, but lack its database
-		return containsAny(texts[1:], referringWords)
+		return ops.ContainsAny(texts[1:], referringWords)
 	case command.IsPathWord(texts[0]) && !slices.Contains(explainingCommands, texts[0]):
 		return false
 	}
@@ -72,7 +72,7 @@ func RefersToMessage(line string, call command.BoundCall, parseErr error) bool {
 	guess, _ := errors.AsType[RefusedGuess](parseErr)
 	path := cmp.Or(call.Path, guess.path)
 	switch {
-	case isUnclear, containsAny(texts, meaningWords):
+	case isUnclear, ops.ContainsAny(texts, meaningWords):
 		return true
 	case path != "" && !slices.Contains(generalQuestions, path):
 		return false

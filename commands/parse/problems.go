@@ -6,6 +6,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
 )
 
 // problem describes sentences that report a problem, and the question that explains it. dbbot looks for problems before the names of
@@ -83,7 +84,7 @@ func (c CommandSet) findProblem(texts []string) string {
 		isMissing := func(list []string) bool {
 			return !slices.ContainsFunc(texts, func(text string) bool { return c.isWordOrTypo(text, list) })
 		}
-		if !containsAny(texts, p.lacks) && !slices.ContainsFunc(p.needs, isMissing) && c.indexOf(p.path) >= 0 {
+		if !ops.ContainsAny(texts, p.lacks) && !slices.ContainsFunc(p.needs, isMissing) && c.indexOf(p.path) >= 0 {
 			return p.path
 		}
 	}

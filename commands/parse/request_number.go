@@ -30,7 +30,7 @@ func refuseRequestAsSession(words []Word, matches []phraseMatch) error {
 	line := strings.Join(texts, " ")
 	number := requestNumber.FindStringSubmatch(line)
 	others := strings.Fields(requestNumber.ReplaceAllString(line, " "))
-	if number == nil || slices.ContainsFunc(others, wholeNumber.MatchString) || containsAny(texts, sessionWords) {
+	if number == nil || slices.ContainsFunc(others, wholeNumber.MatchString) || ops.ContainsAny(texts, sessionWords) {
 		return nil
 	}
 

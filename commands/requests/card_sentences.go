@@ -62,7 +62,7 @@ func listApprovingVoters(r approval.Request) []string {
 
 func listUndecidedApprovers(r approval.Request, approvers []string) []string {
 	voters := listApprovingVoters(r)
-	undecided := ops.Filter(approvers, func(id string) bool { return !slices.Contains(voters, id) })
+	undecided := ops.Without(approvers, voters)
 	return undecided[:min(len(undecided), maxMentionedApprovers)]
 }
 

@@ -59,7 +59,7 @@ func (c columnUses) readsWholeRow(reference *pg.RangeVar) bool {
 
 // mayRead reports whether the statement may read one of some columns of a table.
 func (c columnUses) mayRead(reference *pg.RangeVar, table Table, columns []string) bool {
-	isNamed := slices.ContainsFunc(columns, func(column string) bool { return slices.Contains(c.names, column) })
+	isNamed := ops.ContainsAny(columns, c.names)
 	isRenamed := len(reference.GetAlias().GetColnames()) > 0
 	isFunctionOfRow := func(name string) bool { return name != "ctid" && !slices.Contains(table.columnNames(), name) } // u.to_json
 

@@ -55,7 +55,7 @@ func (d Database) markHiddenColumns(table Table) {
 
 	hidden := table.HiddenColumns() // no generated column can use another one
 	for i, c := range table.Columns {
-		usesHidden := slices.ContainsFunc(c.Sources, func(name string) bool { return slices.Contains(hidden, name) })
+		usesHidden := ops.ContainsAny(c.Sources, hidden)
 		table.Columns[i].IsHidden = c.IsHidden || usesHidden
 	}
 }

@@ -50,9 +50,7 @@ func (f Facts) listHistoryNames(reverted []string) []string {
 	restored.Migrations = slices.Concat(f.Files.Migrations, removed)
 
 	missingAnyway := f.Status.CompareOtherFiles(restored).MissingFromFolder
-	return ops.Filter(f.Status.MissingFromFolder, func(name string) bool {
-		return !slices.Contains(missingAnyway, name)
-	})
+	return ops.Without(f.Status.MissingFromFolder, missingAnyway)
 }
 
 func (f Facts) getReleasedID() string {

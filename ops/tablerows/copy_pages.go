@@ -36,7 +36,7 @@ func (c *comparison) compareSelectedRows(ctx context.Context, pair *tablePair) e
 		return err
 	case !isLarge:
 		return c.compareAllRows(ctx, pair)
-	case len(c.selection.Columns) > 0 && !containsAny(pair.changedColumns, pair.live.referencedColumns()):
+	case len(c.selection.Columns) > 0 && !ops.ContainsAny(pair.changedColumns, pair.live.referencedColumns()):
 		if pair.live.IsOwned { // so no trigger changes other columns
 			pair.live.onlyChangedColumns = pair.changedColumns
 		}

@@ -79,7 +79,7 @@ func (c *comparison) addTableAndParents(
 	}
 
 	for _, f := range pair.copied.References {
-		if !containsAny(f.Columns, slices.Concat(written, pair.copied.KeyColumns)) {
+		if !ops.ContainsAny(f.Columns, slices.Concat(written, pair.copied.KeyColumns)) {
 			continue
 		}
 		parent, err := c.pairTable(ctx, f.Parent)
@@ -112,7 +112,7 @@ func (c *comparison) listSamples(ctx context.Context, pairs []*tablePair) (sampl
 }
 
 func (c *comparison) newSample(pair *tablePair, column numberedColumn) numberSample {
-	sample := numberSample{pair: pair, id: column, columns: withoutNames(pair.columns, pair.live.KeyColumns)}
+	sample := numberSample{pair: pair, id: column, columns: ops.Without(pair.columns, pair.live.KeyColumns)}
 	sample.creationColumn, _ = ops.Find(sample.columns, func(name string) bool {
 		isKnownToDiffer := len(c.selection.Columns) > 0 && slices.Contains(pair.changedColumns, name)
 		return pair.live.findColumn(name).isCreationTime() && !isKnownToDiffer
@@ -266,8 +266,10 @@ func (n *numberSample) hasReissuedNumbers() bool {
 // isOtherRow reports whether the two rows with a number differ, and share no value that identifies a row.
 func (n *numberSample) isOtherRow(number string) bool {
 	differing := n.live[number].differingColumns(n.copied[number], n.columns)
-	sharesIdentity := slices.ContainsFunc(withoutNames(n.columns, differing), func(name string) bool { return n.identifiesRow(number, name) })
-	return !sharesIdentity && len(withoutNames(differing, []string{n.creationColumn})) > 0
+	sharesIdentity := slices.ContainsFunc(ops.Without(n.columns, differing), func(name string) bool {
+		return n.identifiesRow(number, name)
+	})
+	return !sharesIdentity && len(ops.Without(differing, []string{n.creationColumn})) > 0
 }
 
 // identifiesRow reports whether a value of the copy is a creation time, or a text that no other row has. Numbers agree by chance.

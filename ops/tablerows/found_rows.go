@@ -180,7 +180,7 @@ func (s Statement) listEvents(ctx context.Context, c *catalog) (events []tableEv
 
 		for _, f := range group.table.ReferredBy {
 			rows := referringRows{foreignKey: f, parent: group}
-			if rows.action().refuses() || !(group.isDeleted() || containsAny(group.columns, f.ParentColumns)) {
+			if rows.action().refuses() || !(group.isDeleted() || ops.ContainsAny(group.columns, f.ParentColumns)) {
 				continue
 			}
 			next := rowGroup{columns: rows.changedColumns()}

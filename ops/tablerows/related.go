@@ -72,7 +72,7 @@ func (c *catalog) followReferences(
 // is true although it returns no keys.
 func (c *catalog) findReferringRows(ctx context.Context, parent rowGroup, f foreignKey) (rows referringRows, isFound bool, err error) {
 	// Only PostgreSQL can tell whether an UPDATE gives a referenced column another value, which it would refuse.
-	followsUpdate := containsAny(parent.columns, f.ParentColumns) && !f.OnUpdate.refuses()
+	followsUpdate := ops.ContainsAny(parent.columns, f.ParentColumns) && !f.OnUpdate.refuses()
 	if !parent.isDeleted() && !followsUpdate {
 		return rows, false, nil
 	}
@@ -146,7 +146,7 @@ func (c *catalog) lockSQL(t *table, columns []string) string {
 	switch {
 	case !c.locksRows:
 		return ""
-	case columns == nil || containsAny(columns, t.referencedColumns()):
+	case columns == nil || ops.ContainsAny(columns, t.referencedColumns()):
 		return "FOR UPDATE OF t"
 	}
 	return "FOR NO KEY UPDATE OF t"

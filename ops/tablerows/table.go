@@ -183,13 +183,4 @@ func containsAll(names, wanted []string) bool {
 	return !slices.ContainsFunc(wanted, func(name string) bool { return !slices.Contains(names, name) })
 }
 
-func containsAny(names, wanted []string) bool {
-	return slices.ContainsFunc(wanted, func(name string) bool { return slices.Contains(names, name) })
-}
-
 func haveSameNames(a, b []string) bool { return containsAll(a, b) && containsAll(b, a) }
-
-// withoutNames returns the names that are not among the unwanted ones.
-func withoutNames(names, unwanted []string) []string {
-	return ops.Filter(names, func(name string) bool { return !slices.Contains(unwanted, name) })
-}

@@ -34,7 +34,7 @@ type tableEvent struct {
 
 func (t trigger) runsFor(event tableEvent) bool {
 	kinds := t.Events & event.kinds
-	watchesOtherColumns := t.Columns != nil && event.columns != nil && !containsAny(event.columns, t.Columns)
+	watchesOtherColumns := t.Columns != nil && event.columns != nil && !ops.ContainsAny(event.columns, t.Columns)
 	if watchesOtherColumns {
 		kinds &^= updates
 	}
@@ -246,7 +246,7 @@ func (s Statement) previewTriggers(ctx context.Context, c *catalog, events []tab
 		}
 	}
 
-	effect.Saved, effect.Unsaved = ops.SortedUnique(effect.Saved), withoutNames(effect.Unsaved, effect.Saved)
+	effect.Saved, effect.Unsaved = ops.SortedUnique(effect.Saved), ops.Without(effect.Unsaved, effect.Saved)
 	return ops.SortedUnique(search.names), effect, nil
 }
 

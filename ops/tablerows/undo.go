@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops"
 )
 
 type UndoPreview struct {
@@ -142,7 +144,7 @@ func (u UndoTable) compareSavedRows(
 			deleted.Rows++
 		default:
 			updatedColumns = slices.Concat(r.untouched, updatedColumns)
-			later.ChangedColumns = append(later.ChangedColumns, withoutNames(r.overwritten, later.ChangedColumns)...)
+			later.ChangedColumns = append(later.ChangedColumns, ops.Without(r.overwritten, later.ChangedColumns)...)
 			hasChangedSince = len(r.overwritten) > 0
 		}
 

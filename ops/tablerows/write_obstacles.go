@@ -26,7 +26,7 @@ type rowState struct {
 func (t *tablePlan) selectConstrainedGroups() []*writeGroup {
 	constrained := t.table.constrainedColumns()
 	return ops.Filter(t.groups, func(group *writeGroup) bool {
-		return group.kind == inserts || containsAny(group.columns, constrained)
+		return group.kind == inserts || ops.ContainsAny(group.columns, constrained)
 	})
 }
 
@@ -145,7 +145,7 @@ func selectRowsThatSet(states []rowState, columns []string) []rowState {
 			_, isKnown := state.values[name]
 			return !isKnown
 		}
-		return containsAny(state.columns, columns) && !slices.ContainsFunc(columns, isUnknown)
+		return ops.ContainsAny(state.columns, columns) && !slices.ContainsFunc(columns, isUnknown)
 	})
 }
 
@@ -208,7 +208,7 @@ func (t *tablePlan) checkUniqueValues(ctx context.Context, live *pgx.Conn, index
 
 		switch {
 		case isUpdated && holder == value.row, group != nil && group.kind == deletes: // dbbot deletes first
-		case isUpdated && containsAny(group.columns, index.Columns):
+		case isUpdated && ops.ContainsAny(group.columns, index.Columns):
 			t.waits = append(t.waits, dependency{row: value.row, needed: holder})
 		default:
 			t.skipRow(value.row, "")

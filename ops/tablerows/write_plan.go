@@ -170,7 +170,7 @@ func (w *writePlan) findRelatedRows(ctx context.Context) error {
 func (w *writePlan) addRowsReferringTo(ctx context.Context, t *tablePlan, group *writeGroup) error {
 	referenced := t.table.referencedColumns()
 	removesParents := group.kind == deletes && len(referenced) > 0
-	changesParents := group.kind == updates && containsAny(group.columns, referenced)
+	changesParents := group.kind == updates && ops.ContainsAny(group.columns, referenced)
 	if !removesParents && !changesParents {
 		return nil
 	}
@@ -210,7 +210,7 @@ func (t *tablePlan) omitOwnRows(ctx context.Context, referring referringRows, ke
 			return true
 		}
 
-		keepsReference := group.kind == updates && !containsAny(group.columns, referring.foreignKey.Columns)
+		keepsReference := group.kind == updates && !ops.ContainsAny(group.columns, referring.foreignKey.Columns)
 		return keepsReference && referring.action().refuses()
 	}), nil
 }
@@ -224,7 +224,7 @@ func (t *tablePlan) tableEvent() tableEvent {
 	event := tableEvent{table: t.table, kinds: t.kinds()}
 	for _, group := range t.groups {
 		if group.kind == updates && group.rows.count > 0 {
-			event.columns = append(event.columns, withoutNames(group.columns, event.columns)...)
+			event.columns = append(event.columns, ops.Without(group.columns, event.columns)...)
 		}
 	}
 	return event

@@ -2,7 +2,6 @@ package backupcmd
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
@@ -56,7 +55,7 @@ func (r restoreDirection) listWarnings(b backup.Backup, preview restore.Preview)
 	if len(r.source.Hide) > 0 {
 		personalData += " That includes the hidden columns " + joinColumns(r.source.Hide) + "."
 	}
-	exposed := ops.Filter(r.source.Hide, func(column string) bool { return !slices.Contains(r.target.Hide, column) })
+	exposed := ops.Without(r.source.Hide, r.target.Hide)
 	if len(exposed) > 0 && r.target.Name != "" {
 		personalData += " To keep them out of /db query, add " + joinColumns(exposed) + " to " +
 			hostvar.Choose(hostvar.Hide, "the setting hide of "+ops.PrintableName(r.target.Name)) + "."

@@ -2,7 +2,6 @@ package check
 
 import (
 	"context"
-	"slices"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/ops"
@@ -60,9 +59,7 @@ func reportQueryRoleRights(report checkReport, rights query.RoleRights, database
 				"If a column is harmless, list it in show.")
 	}
 
-	otherExposed := ops.Filter(rights.ExposedColumns, func(column string) bool {
-		return !slices.Contains(rights.HiddenGrants, column)
-	})
+	otherExposed := ops.Without(rights.ExposedColumns, rights.HiddenGrants)
 	const useOwnRole = "Use a role that only reads granted columns. The manual's page on queries has the SQL."
 	switch {
 	case rights.CanWrite:

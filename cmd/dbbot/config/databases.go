@@ -6,7 +6,6 @@ import (
 	"net/url"
 	"reflect"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 
@@ -285,7 +284,5 @@ func AdviseEncryption() string {
 
 // CanDecrypt reports whether Identity belongs to one of the keys in EncryptTo.
 func (b *Backup) CanDecrypt() bool {
-	return slices.ContainsFunc(backup.PublicKeys(b.Identity), func(key string) bool {
-		return slices.Contains(b.EncryptTo, key)
-	})
+	return ops.ContainsAny(backup.PublicKeys(b.Identity), b.EncryptTo)
 }

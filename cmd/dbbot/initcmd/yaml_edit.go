@@ -10,6 +10,7 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 )
 
@@ -207,11 +208,6 @@ func editList(text, path string, current, wanted []string) (_ string, err error)
 }
 
 // subtract returns each item once.
-func subtract(items, removed []string) (rest []string) {
-	for _, item := range items {
-		if !slices.Contains(removed, item) && !slices.Contains(rest, item) {
-			rest = append(rest, item)
-		}
-	}
-	return rest
+func subtract(items, removed []string) []string {
+	return ops.AppendNew(nil, ops.Without(items, removed)...)
 }

@@ -28,7 +28,5 @@ var switchesByTopic = map[ops.Topic][]string{
 // IsChosenOnCommandLine reports whether the command that starts the server has the setting that a topic is about.
 // That is how people start servers for tests.
 func IsChosenOnCommandLine(s postgres.Status, topic ops.Topic) bool {
-	return slices.ContainsFunc(switchesByTopic[topic], func(name string) bool {
-		return slices.Contains(s.LatentRisks.Settings.Value.CommandLineSettings, name)
-	})
+	return ops.ContainsAny(switchesByTopic[topic], s.LatentRisks.Settings.Value.CommandLineSettings)
 }

@@ -64,7 +64,7 @@ func listColumnsOfDroppedAlternatives(old, now *pg.Node, table string) (columns 
 
 	for _, alternative := range listAlternatives(old) {
 		tied := listTiedColumns(alternative, table)
-		if !slices.ContainsFunc(tied, func(name string) bool { return slices.Contains(newColumns, name) }) {
+		if !ops.ContainsAny(tied, newColumns) {
 			columns = append(columns, tied...)
 		}
 	}
@@ -89,7 +89,7 @@ func isNegation(n *pg.Node) bool {
 func isSubset(some, all []string) bool { return len(listMissing(some, all)) == 0 }
 
 func listMissing(wanted, present []string) []string {
-	missing := ops.Filter(wanted, func(item string) bool { return !slices.Contains(present, item) })
+	missing := ops.Without(wanted, present)
 	return ops.SortedUnique(missing)
 }
 

@@ -105,7 +105,7 @@ func (j *judgedStatement) findRowEstimate(key string) (rows int64, found bool) {
 	table := fromAndWhereSQL(cmp.Or(n.GetUpdateStmt().GetRelation(), n.GetDeleteStmt().GetRelation()), nil)
 	for _, c := range sqltree.Conjuncts(where) {
 		query := fmt.Sprintf(sampleSQL, sqltree.ExpressionSQL(c), table, 100*sampledRows/float64(max(tableRows, sampledRows)))
-		isGuessed := slices.ContainsFunc(sqltree.ReferencedColumns(c), func(name string) bool { return slices.Contains(unanalyzed, name) })
+		isGuessed := ops.ContainsAny(sqltree.ReferencedColumns(c), unanalyzed)
 		if !isGuessed || !j.canCountRowsBeforePlan(rowcheck.Requirement{OffendingRowsSQL: query}) {
 			continue
 		}

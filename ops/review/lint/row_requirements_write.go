@@ -8,6 +8,7 @@ import (
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrate/rowcheck"
 	"github.com/dbbot/dbbot/ops/review/lint/locking"
@@ -149,7 +150,7 @@ func (w *writeCheck) listUniqueKeys(written []string) (keys [][]string) {
 }
 
 func shareName(names, others []string) bool {
-	return slices.ContainsFunc(names, func(name string) bool { return slices.Contains(others, name) })
+	return ops.ContainsAny(names, others)
 }
 
 var (

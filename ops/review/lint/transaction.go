@@ -1,9 +1,9 @@
 package lint
 
 import (
-	"slices"
 	"strings"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/review/lint/locking"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/sql/script"
@@ -102,7 +102,7 @@ func (j *judgedStatement) hasDeferredCheck(key string) bool {
 	}
 	writtenColumns := assignedColumns(j.Node)
 	isWritten := func(c schema.Constraint) bool {
-		return slices.ContainsFunc(writtenColumns, func(name string) bool { return slices.Contains(c.Columns, name) })
+		return ops.ContainsAny(writtenColumns, c.Columns)
 	}
 	for _, c := range j.schema.Tables[key].Constraints {
 		events, _, _ := strings.Cut(c.Definition, " ON ")

@@ -83,7 +83,7 @@ func (c Coverage) MayReachGap(statement string) bool {
 
 	words := listWords(statement)
 	hasAny := func(names ...string) bool {
-		return slices.ContainsFunc(names, func(name string) bool { return slices.Contains(words, name) })
+		return ops.ContainsAny(names, words)
 	}
 	return hasAny(c.ofReads...) || hasAny("insert", "update", "delete", "merge") && hasAny(c.ofWrites...)
 }

@@ -37,7 +37,7 @@ func CheckMerge(set migrate.MigrationSet, unapplied []migrate.Migration) []Findi
 }
 
 func removeKnown[T comparable](all, known []T) []T {
-	return ops.Filter(all, func(element T) bool { return !slices.Contains(known, element) })
+	return ops.Without(all, known)
 }
 
 // forgetChange treats a file as unchanged, or as new if it was renamed.
