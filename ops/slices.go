@@ -55,3 +55,21 @@ func Without[A comparable](items, unwanted []A) []A {
 func ContainsAny[A comparable](items, wanted []A) bool {
 	return slices.ContainsFunc(items, func(item A) bool { return slices.Contains(wanted, item) })
 }
+
+// IndexBy returns the items by their keys. Of those with the same key, it keeps the last.
+func IndexBy[A any, K comparable](items []A, keyOf func(A) K) map[K]A {
+	index := make(map[K]A, len(items))
+	for _, item := range items {
+		index[keyOf(item)] = item
+	}
+	return index
+}
+
+// NewSet returns a map that is true for each item.
+func NewSet[A comparable](items []A) map[A]bool {
+	set := make(map[A]bool, len(items))
+	for _, item := range items {
+		set[item] = true
+	}
+	return set
+}

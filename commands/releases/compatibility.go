@@ -74,10 +74,7 @@ func (t Tools) ReadSchemaHistory(ctx context.Context, target ops.Target) (s Sche
 		}
 	}
 	s.undoable = t.readUndoableRequests(ctx, s)
-	files := map[string]migrate.Migration{}
-	for _, m := range s.migrations.Set.Migrations {
-		files[m.Name] = m
-	}
+	files := ops.IndexBy(s.migrations.Set.Migrations, func(m migrate.Migration) string { return m.Name })
 	if s.migrations.Set.Tool.Definition().StoresTimes {
 		for _, row := range s.migrations.HistoryRows {
 			if row.Finished != nil && row.RolledBack == nil {

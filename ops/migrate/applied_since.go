@@ -20,10 +20,7 @@ func (m MigrationSet) ListAddedMigrations(change toolhistory.Change) []Migration
 		return m.listBetweenVersions(change.Removed.Names, change.Added.Names)
 	}
 
-	isAdded := map[string]bool{}
-	for _, entry := range change.Added.Names {
-		isAdded[entry] = true
-	}
+	isAdded := ops.NewSet(change.Added.Names)
 	tool := m.Tool.Definition()
 	return ops.Filter(m.Migrations, func(file Migration) bool { return isAdded[tool.RecordedVersion(file)] })
 }
@@ -64,10 +61,7 @@ func (m MigrationSet) NameAddedMigrations(change toolhistory.Change) toolhistory
 		return change
 	}
 
-	withoutFile := map[string]bool{}
-	for _, entry := range change.Added.Names {
-		withoutFile[entry] = true
-	}
+	withoutFile := ops.NewSet(change.Added.Names)
 	var names []string
 	for _, file := range files {
 		delete(withoutFile, m.Tool.Definition().RecordedVersion(file))
@@ -110,10 +104,7 @@ func (s Status) StepsSinceHistory(earlier History) (steps []Step, _ error) {
 }
 
 func withoutMigrations(all, unwanted []Migration) []Migration {
-	isUnwanted := map[string]bool{}
-	for _, m := range unwanted {
-		isUnwanted[m.Name] = true
-	}
+	isUnwanted := ops.NewSet(Names(unwanted))
 	return ops.Filter(all, func(m Migration) bool { return !isUnwanted[m.Name] })
 }
 

@@ -124,10 +124,7 @@ func (f Folder) listChangingPushes(ctx context.Context, head MigrationSet, due [
 // listPossibleVersions identifies everything in m that may have become one of the due migrations of head. That includes
 // files that had another name, and files that the tool ignored or refused.
 func (m MigrationSet) listPossibleVersions(head MigrationSet, due []Migration) []string {
-	isUnrelated := map[string]bool{}
-	for _, name := range slices.Concat(Names(head.Migrations), head.IgnoredFiles, head.Faults) {
-		isUnrelated[name] = true
-	}
+	isUnrelated := ops.NewSet(slices.Concat(Names(head.Migrations), head.IgnoredFiles, head.Faults))
 	for _, migration := range due {
 		delete(isUnrelated, migration.Name)
 	}

@@ -144,11 +144,7 @@ func (s Status) listRemovedSeenFiles() (removed []SeenFile) {
 }
 
 func (s Status) mapFilesByVersion(migrations []Migration) map[string]Migration {
-	byVersion := make(map[string]Migration, len(migrations))
-	for _, m := range migrations {
-		byVersion[s.RecordedVersion(m)] = m
-	}
-	return byVersion
+	return ops.IndexBy(migrations, s.RecordedVersion)
 }
 
 // sumAsTool returns the checksum that the history would have for a file.

@@ -148,11 +148,7 @@ func (f Facts) HasAcceptedDifference() bool {
 }
 
 func (f Facts) mapByVersion(migrations []migrate.Migration) map[string]migrate.Migration {
-	byVersion := make(map[string]migrate.Migration, len(migrations))
-	for _, m := range migrations {
-		byVersion[f.Status.RecordedVersion(m)] = m
-	}
-	return byVersion
+	return ops.IndexBy(migrations, f.Status.RecordedVersion)
 }
 
 func (f Facts) removeAccepted(names []string) []string {

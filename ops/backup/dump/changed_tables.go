@@ -53,10 +53,7 @@ func (b *backupRun) checkTablesUnchanged(ctx context.Context, tables []tableVers
 	if err != nil {
 		return fmt.Errorf("%w: %w", errLockSessionLost, err)
 	}
-	isPresent := map[tableVersion]bool{}
-	for _, t := range present {
-		isPresent[t] = true
-	}
+	isPresent := ops.NewSet(present)
 
 	var changed changedTablesError
 	for _, t := range tables {

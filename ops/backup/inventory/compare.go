@@ -42,7 +42,7 @@ func (c *comparison) addDifference(format string, args ...any) {
 }
 
 func (c *comparison) compareTables(want, got backup.Inventory, excludedTables [][2]string) {
-	found := indexByName(got.Tables, func(t backup.Table) string { return qualifiedName(t.Schema, t.Name) })
+	found := ops.IndexBy(got.Tables, func(t backup.Table) string { return qualifiedName(t.Schema, t.Name) })
 	wantContents, gotContents := sumHashes(want.Tables), sumHashes(got.Tables)
 	hasEqualTotal := partitionsWithEqualParentTotal(want.Tables, got.Tables)
 	isExcluded := func(name string) bool {
@@ -99,7 +99,7 @@ func partitionsWithEqualParentTotal(want, got []backup.Table) map[string]bool {
 }
 
 func (c *comparison) compareSequences(want, got backup.Inventory) {
-	found := indexByName(got.Sequences, func(s backup.Sequence) string { return qualifiedName(s.Schema, s.Name) })
+	found := ops.IndexBy(got.Sequences, func(s backup.Sequence) string { return qualifiedName(s.Schema, s.Name) })
 	for _, w := range want.Sequences {
 		name := qualifiedName(w.Schema, w.Name)
 		g, exists := found[name]
@@ -123,7 +123,7 @@ func (c *comparison) compareSequences(want, got backup.Inventory) {
 }
 
 func (c *comparison) compareExtensions(want, got backup.Inventory) {
-	found := indexByName(got.Extensions, func(e backup.Extension) string { return e.Name })
+	found := ops.IndexBy(got.Extensions, func(e backup.Extension) string { return e.Name })
 	for _, w := range want.Extensions {
 		if _, ok := found[w.Name]; !ok {
 			c.addDifference("Extension %s is missing.", ops.PrintableName(w.Name))
@@ -160,12 +160,4 @@ func pluralize(kind string) string { return cmp.Or(irregularPlurals[kind], kind+
 
 func qualifiedName(schema, name string) string {
 	return ops.PrintableName(schema) + "." + ops.PrintableName(name)
-}
-
-func indexByName[T any](items []T, name func(T) string) map[string]T {
-	index := map[string]T{}
-	for _, item := range items {
-		index[name(item)] = item
-	}
-	return index
 }

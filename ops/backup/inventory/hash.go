@@ -217,7 +217,7 @@ func FindRecomputedObjects(want, got backup.Inventory) (changed []backup.Incompl
 			})
 		}
 	}
-	views := indexByName(got.MaterializedViews, func(t backup.Table) string { return qualifiedName(t.Schema, t.Name) })
+	views := ops.IndexBy(got.MaterializedViews, func(t backup.Table) string { return qualifiedName(t.Schema, t.Name) })
 	for _, w := range want.MaterializedViews {
 		name := qualifiedName(w.Schema, w.Name)
 		g := views[name]
@@ -238,7 +238,7 @@ func FindRecomputedObjects(want, got backup.Inventory) (changed []backup.Incompl
 
 // OmitUncomparedHashes returns the saved inventory without the hashes of tables that the restored database could not hash.
 func OmitUncomparedHashes(saved, restored backup.Inventory) backup.Inventory {
-	found := indexByName(restored.Tables, func(t backup.Table) string { return qualifiedName(t.Schema, t.Name) })
+	found := ops.IndexBy(restored.Tables, func(t backup.Table) string { return qualifiedName(t.Schema, t.Name) })
 	saved.Tables = slices.Clone(saved.Tables)
 	for i, t := range saved.Tables {
 		if other, exists := found[qualifiedName(t.Schema, t.Name)]; exists && other.Hash == "" {

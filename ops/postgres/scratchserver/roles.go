@@ -44,10 +44,7 @@ func createRoles(ctx context.Context, conn *pgx.Conn, major int, need Need, pass
 		roles = append(roles, Role{Name: need.Login})
 	}
 
-	isGrantable := map[string]bool{}
-	for _, name := range append(ops.Map(roles, func(r Role) string { return r.Name }), harmlessPredefinedRoles...) {
-		isGrantable[name] = true
-	}
+	isGrantable := ops.NewSet(append(ops.Map(roles, func(r Role) string { return r.Name }), harmlessPredefinedRoles...))
 
 	login := connect.QuoteIdent(need.Login)
 	commands := ops.Map(roles, func(r Role) string { return formatCreateRole(r, major) })

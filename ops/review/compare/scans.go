@@ -125,11 +125,7 @@ func (s *Snapshot) filterScans(scans []scan, table string) []scan {
 }
 
 func mapRelations(d *catalog.Database) map[string]catalog.Relation {
-	byKey := map[string]catalog.Relation{}
-	for _, r := range d.Relations {
-		byKey[r.Key] = r
-	}
-	return byKey
+	return ops.IndexBy(d.Relations, func(r catalog.Relation) string { return r.Key })
 }
 
 // listSearchedNames returns all views, and the tables that the migration names directly or through an index. Plans

@@ -90,10 +90,7 @@ func pairObjects(before, after []*object) (pairs []objectPair, dropped, created 
 	byName := func(o *object) string { return string(o.kind) + " " + o.key + " " + o.signature }
 
 	for _, identify := range []func(*object) string{byOID, byName} {
-		unpaired := map[string]*object{}
-		for _, o := range after {
-			unpaired[identify(o)] = o
-		}
+		unpaired := ops.IndexBy(after, identify)
 
 		dropped = nil
 		for _, old := range before {

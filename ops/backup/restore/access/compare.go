@@ -100,11 +100,7 @@ func (ac accessComparison) compareObjects(saved, restored []backup.ObjectAccess)
 }
 
 func indexAccess(objects []backup.ObjectAccess) map[string]backup.ObjectAccess {
-	index := map[string]backup.ObjectAccess{}
-	for _, object := range objects {
-		index[object.Name+" "+object.DefaultsOf] = object
-	}
-	return index
+	return ops.IndexBy(objects, func(o backup.ObjectAccess) string { return o.Name + " " + o.DefaultsOf })
 }
 
 func ListKeysOfBoth[V any](a, b map[string]V) []string {

@@ -64,11 +64,7 @@ func (ac accessComparison) compareSettings(scope SettingScope, wanted, found []s
 
 // IndexSettings returns settings ("TimeZone=UTC") by their names in lower case.
 func IndexSettings(settings []string) map[string]string {
-	index := map[string]string{}
-	for _, setting := range settings {
-		index[SettingKey(setting)] = setting
-	}
-	return index
+	return ops.IndexBy(settings, SettingKey)
 }
 
 func SettingKey(setting string) string {

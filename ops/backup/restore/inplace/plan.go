@@ -24,10 +24,7 @@ type inPlacePlan struct {
 func planInPlace(current, wanted []*archive.Entry) inPlacePlan {
 	p := inPlacePlan{current: fetch.NewIndex(current), wanted: fetch.NewIndex(wanted), isDropped: map[int]bool{}}
 	keyOf := func(e *archive.Entry) [3]string { return [3]string{e.Kind, e.Schema, e.Name} }
-	wantedByKey := map[[3]string]*archive.Entry{}
-	for _, e := range p.wanted.Application {
-		wantedByKey[keyOf(e)] = e
-	}
+	wantedByKey := ops.IndexBy(p.wanted.Application, keyOf)
 
 	isKept := map[[3]string]bool{}
 	for _, e := range current {

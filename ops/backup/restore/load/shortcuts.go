@@ -5,6 +5,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
 	"github.com/dbbot/dbbot/ops/backup/restore/fetch"
@@ -102,10 +103,7 @@ func chooseUnloggedTables(a *fetch.Archive) (names map[int]string) {
 
 // omitTablesThatNeedLog moves tables from unlogged to logged: those with an index of another method, and those that a logged table refers to.
 func omitTablesThatNeedLog(a *fetch.Archive, unlogged map[int]string, logged map[int]*archive.Entry) {
-	byID := map[int]*archive.Entry{}
-	for _, e := range a.Entries {
-		byID[e.ID] = e
-	}
+	byID := ops.IndexBy(a.Entries, func(e *archive.Entry) int { return e.ID })
 
 	for count := -1; count != len(unlogged); {
 		count = len(unlogged)
