@@ -10,7 +10,7 @@ import (
 
 // compareFolderWithHistory expects one row for each version, in the order in which the tool counts them as applied.
 func (s *sectionFormat) compareFolderWithHistory(v *Status) {
-	files := v.mapFilesByVersion(v.set.Migrations)
+	files := v.MapFilesByVersion(v.set.Migrations)
 	v.history.Rows = s.completeRows(v, files)
 
 	rows := map[string]HistoryRow{}
@@ -55,7 +55,7 @@ func (s *sectionFormat) completeRows(v *Status, files map[string]Migration) (row
 }
 
 func (s *sectionFormat) appliedNewestFirst(v Status) (applied []Migration) {
-	files := v.mapFilesByVersion(v.set.Migrations)
+	files := v.MapFilesByVersion(v.set.Migrations)
 	for _, row := range v.history.Rows {
 		if !row.Dirty {
 			applied = append(applied, cmp.Or(files[row.Version], Migration{Name: row.Version}))
@@ -77,7 +77,7 @@ func (*sectionFormat) findAppliedName(v Status, version string) string {
 // appliedChecksumsForRenames omits the versions that the folder has, since the tool does not compare names.
 func (*sectionFormat) appliedChecksumsForRenames(v *Status) map[string]string {
 	sums := map[string]string{}
-	files := v.mapFilesByVersion(v.set.Migrations)
+	files := v.MapFilesByVersion(v.set.Migrations)
 	for _, row := range v.history.Rows {
 		if _, hasFile := files[row.Version]; !hasFile {
 			sums[row.Name] = row.Checksum

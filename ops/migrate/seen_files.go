@@ -100,8 +100,8 @@ func (s Status) UpdateSeenFiles(sighting Sighting) SeenFiles {
 		next.WrittenIn = s.history.Rows[0].WrittenIn
 	}
 
-	files := s.mapFilesByVersion(s.set.Migrations)
-	earlierFiles := s.mapFilesByVersion(sighting.EarlierFiles)
+	files := s.MapFilesByVersion(s.set.Migrations)
+	earlierFiles := s.MapFilesByVersion(sighting.EarlierFiles)
 	for version, writtenIn := range s.listUncheckedVersions() {
 		seen, isKnown := s.seen.Files[version]
 		if isKnown {

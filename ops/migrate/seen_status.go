@@ -134,7 +134,7 @@ func (s Status) findSeenVersion(name string) string {
 
 // listRemovedSeenFiles returns the seen files whose versions have left the folder, unless they may never have run.
 func (s Status) listRemovedSeenFiles() (removed []SeenFile) {
-	files := s.mapFilesByVersion(s.set.Migrations)
+	files := s.MapFilesByVersion(s.set.Migrations)
 	for version, seen := range s.seen.Files {
 		if _, hasFile := files[version]; !hasFile && seen.Name != "" && !seen.IsDoubtful {
 			removed = append(removed, seen)
@@ -143,7 +143,7 @@ func (s Status) listRemovedSeenFiles() (removed []SeenFile) {
 	return removed
 }
 
-func (s Status) mapFilesByVersion(migrations []Migration) map[string]Migration {
+func (s Status) MapFilesByVersion(migrations []Migration) map[string]Migration {
 	return ops.IndexBy(migrations, s.RecordedVersion)
 }
 

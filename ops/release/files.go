@@ -37,7 +37,7 @@ func (f Facts) listUnprovenMigrations() []migrate.Migration {
 		return nil
 	}
 
-	released := f.mapByVersion(f.Released.Migrations)
+	released := f.Status.MapFilesByVersion(f.Released.Migrations)
 	return ops.Filter(f.Status.Applied, func(m migrate.Migration) bool {
 		_, wasReleased := released[f.Status.RecordedVersion(m)]
 		return !wasReleased && m.Up != nil && !f.Status.HasChecksum(m)
@@ -51,7 +51,7 @@ func (f Facts) listReplacedFiles() []string {
 		return nil
 	}
 
-	merged := f.mapByVersion(f.Branch.Migrations)
+	merged := f.Status.MapFilesByVersion(f.Branch.Migrations)
 	return migrate.Names(ops.Filter(f.listUnprovenMigrations(), func(m migrate.Migration) bool {
 		return !haveSameSQL(m, merged[f.Status.RecordedVersion(m)])
 	}))
@@ -64,7 +64,7 @@ func (f Facts) listCorrectedFiles() []string {
 	}
 
 	edited := f.listNewEdits()
-	merged := f.mapByVersion(f.Branch.Migrations)
+	merged := f.Status.MapFilesByVersion(f.Branch.Migrations)
 	return migrate.Names(ops.Filter(f.Status.Applied, func(m migrate.Migration) bool {
 		return slices.Contains(edited, m.Name) && !haveSameSQL(m, merged[f.Status.RecordedVersion(m)])
 	}))
@@ -92,7 +92,7 @@ func (f Facts) listNewIgnoredFiles() []string {
 }
 
 func (f Facts) listNewEdits() (names []string) {
-	released := f.mapByVersion(f.Released.Migrations)
+	released := f.Status.MapFilesByVersion(f.Released.Migrations)
 	for _, m := range f.Status.Applied {
 		old, wasReleased := released[f.Status.RecordedVersion(m)]
 		if wasReleased && haveSameSQL(old, m) {
@@ -118,7 +118,7 @@ func (f Facts) hasRunWithOtherComments(m migrate.Migration) bool {
 	}
 
 	return slices.ContainsFunc(f.Earlier, func(earlier migrate.Status) bool {
-		applied, isApplied := f.mapByVersion(earlier.Applied)[version]
+		applied, isApplied := f.Status.MapFilesByVersion(earlier.Applied)[version]
 		return isApplied && !slices.Contains(earlier.Edited, applied.Name) && haveSameSQL(applied, m)
 	})
 }
@@ -137,7 +137,7 @@ func (f Facts) HasAcceptedDifference() bool {
 
 	names := ops.Without(f.Files.IgnoredFiles, f.Released.IgnoredFiles)
 
-	released := f.mapByVersion(f.Released.Migrations)
+	released := f.Status.MapFilesByVersion(f.Released.Migrations)
 	deferred := migrate.Names(f.Status.DeferredMigrations())
 	for _, m := range f.Files.Migrations {
 		if !haveSameSQL(m, released[f.Status.RecordedVersion(m)]) && !slices.Contains(deferred, m.Name) {
@@ -145,10 +145,6 @@ func (f Facts) HasAcceptedDifference() bool {
 		}
 	}
 	return slices.ContainsFunc(names, f.Status.IsAccepted)
-}
-
-func (f Facts) mapByVersion(migrations []migrate.Migration) map[string]migrate.Migration {
-	return ops.IndexBy(migrations, f.Status.RecordedVersion)
 }
 
 func (f Facts) removeAccepted(names []string) []string {

@@ -15,7 +15,7 @@ func findReusedVersion(f Facts) Decision {
 	}
 
 	neverRun := slices.Concat(f.listNewOvertakenFiles(), f.listNewEdits())
-	released := f.mapByVersion(f.Released.Migrations)
+	released := f.Status.MapFilesByVersion(f.Released.Migrations)
 	for i, m := range f.Files.Migrations {
 		if !slices.Contains(neverRun, m.Name) {
 			continue

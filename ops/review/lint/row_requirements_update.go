@@ -28,7 +28,7 @@ func (w *writeCheck) countUpdateConflicts(n *pg.Node) {
 		w.isIncomplete = true
 		return
 	}
-	if w.isReferenced(written) || shareName(written, w.table.PartitionKey) {
+	if w.isReferenced(written) || ops.ContainsAny(written, w.table.PartitionKey) {
 		w.isIncomplete = true
 	}
 
@@ -65,7 +65,7 @@ func (w *writeCheck) countDuplicateKeys(update *pg.Node, written []string) {
 func (w *writeCheck) isReferenced(columns []string) bool {
 	quoted := ops.Map(columns, sqltree.QuoteIdentifier)
 	refersToColumns := func(c schema.Constraint) bool {
-		return c.ReferencedTable == w.key && shareName(quoted, listReferencedColumns(c))
+		return c.ReferencedTable == w.key && ops.ContainsAny(quoted, listReferencedColumns(c))
 	}
 
 	return slices.ContainsFunc(w.schema.ReferencingTables(w.key), func(other string) bool {
@@ -116,7 +116,7 @@ func (w *writeCheck) checkAssignment(statement *pg.UpdateStmt, target *pg.ResTar
 
 // countRefusedValues includes a CHECK that is NOT VALID, because PostgreSQL applies it to all rows that it writes.
 func (w *writeCheck) countRefusedValues(statement *pg.UpdateStmt, constraint schema.Constraint) {
-	isWritten := shareName(targetColumns(statement.GetTargetList()), constraint.Columns)
+	isWritten := ops.ContainsAny(targetColumns(statement.GetTargetList()), constraint.Columns)
 
 	switch {
 	case constraint.Kind == schema.CheckConstraint && (isWritten || !constraint.Valid):

@@ -134,7 +134,7 @@ func (w *writeCheck) isDeferred(c schema.Constraint) bool {
 // listUniqueKeys returns the columns of the unique indexes that use a written column, and whose keys can be compared.
 func (w *writeCheck) listUniqueKeys(written []string) (keys [][]string) {
 	for _, index := range w.table.Indexes {
-		if !index.Unique || !shareName(written, slices.Concat(index.Columns, index.ExpressionColumns)) {
+		if !index.Unique || !ops.ContainsAny(written, slices.Concat(index.Columns, index.ExpressionColumns)) {
 			continue
 		}
 
@@ -147,10 +147,6 @@ func (w *writeCheck) listUniqueKeys(written []string) (keys [][]string) {
 		keys = append(keys, index.Columns)
 	}
 	return keys
-}
-
-func shareName(names, others []string) bool {
-	return ops.ContainsAny(names, others)
 }
 
 var (

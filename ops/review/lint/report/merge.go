@@ -31,13 +31,9 @@ func CheckMerge(set migrate.MigrationSet, unapplied []migrate.Migration) []Findi
 		}
 	}
 
-	set.Faults = removeKnown(set.Faults, change.Base.Faults)
-	set.BranchConflicts = removeKnown(set.BranchConflicts, change.Base.BranchConflicts)
+	set.Faults = ops.Without(set.Faults, change.Base.Faults)
+	set.BranchConflicts = ops.Without(set.BranchConflicts, change.Base.BranchConflicts)
 	return ops.Filter(BranchChanges{Files: files}.FileChangeFindings(set), func(f Finding) bool { return f.Level != lint.Note })
-}
-
-func removeKnown[T comparable](all, known []T) []T {
-	return ops.Without(all, known)
 }
 
 // forgetChange treats a file as unchanged, or as new if it was renamed.
