@@ -60,6 +60,10 @@ func TestTitleNamesWorstChangeAndItsTable(t *testing.T) {
 		},
 		{"ALTER TABLE a ADD CHECK (x > 0)", "Add check to a"},
 		{
+			"CREATE TABLE a (x int); UPDATE a SET x = 1; ALTER TABLE a RENAME x TO y",
+			"Create table a, with 2 other changes",
+		},
+		{
 			"ALTER TABLE a ADD x int, ADD UNIQUE (y); CREATE TABLE b ()",
 			"Add unique constraint to a, with 2 other changes",
 		},

@@ -122,7 +122,7 @@ func (t tableChange) priority() int {
 // rank is lower for a more harmful kind of change.
 func (t tableChange) rank() action {
 	switch {
-	case t.isOfNewTable && t.action >= dropRule, t.completesDefinition: // it only completes the object
+	case t.isOfNewTable && t.action >= updateRows, t.completesDefinition: // it only completes the object
 		return comment + t.action
 	case t.dropsUnusedType:
 		return dropRule
