@@ -46,8 +46,8 @@ func AppendNew[A comparable](list []A, items ...A) []A {
 	return list
 }
 
-// Without returns the items that are not among the unwanted ones, or nil.
-func Without[A comparable](items, unwanted []A) []A {
+// Subtract returns the items that are not among the unwanted ones, or nil.
+func Subtract[A comparable](items, unwanted []A) []A {
 	return Filter(items, func(item A) bool { return !slices.Contains(unwanted, item) })
 }
 

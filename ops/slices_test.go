@@ -14,7 +14,7 @@ func TestListFunctionsLeaveTheirArgumentsUnchanged(t *testing.T) {
 	}{
 		{SortedUnique(items), "[1 2 3]"},
 		{AppendNew([]int{2}, items...), "[2 3 1]"},
-		{Without(items, []int{1, 4}), "[3 3 2]"},
+		{Subtract(items, []int{1, 4}), "[3 3 2]"},
 		{ContainsAny(items, []int{4, 2}), "true"},
 		{ContainsAny(items, []int{4}), "false"},
 		{IndexBy(items, func(n int) bool { return n < 3 }), "map[false:3 true:2]"},

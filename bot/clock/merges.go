@@ -30,7 +30,7 @@ type MergedMigrations struct {
 
 // listMergeTasks returns the tasks that keep the cards for the migrations of each database up to date.
 func (t *tick) listMergeTasks() []Task {
-	inFolders := ops.Without(t.DriftDatabases, t.MergedMigrations.Databases)
+	inFolders := ops.Subtract(t.DriftDatabases, t.MergedMigrations.Databases)
 
 	return ops.Map(slices.Concat(t.MergedMigrations.Databases, inFolders), func(target ops.Target) Task {
 		name := target.Database

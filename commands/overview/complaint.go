@@ -20,7 +20,7 @@ func (t Tools) readStatuses(ctx context.Context, targets []ops.Target) []postgre
 // limitToComplaint leaves out the databases that a complaint is not about. Whoever may read only others gets those.
 func limitToComplaint(asker command.Asker, targets []ops.Target) (chosen []ops.Target, notes []answer.Text) {
 	chosen = ops.PreferDatabases(targets, asker.ComplaintDatabases)
-	others := ops.Without(targets, chosen)
+	others := ops.Subtract(targets, chosen)
 	if len(others) == 0 {
 		return chosen, nil
 	}

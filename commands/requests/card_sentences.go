@@ -62,7 +62,7 @@ func listApprovingVoters(r approval.Request) []string {
 
 func listUndecidedApprovers(r approval.Request, approvers []string) []string {
 	voters := listApprovingVoters(r)
-	undecided := ops.Without(approvers, voters)
+	undecided := ops.Subtract(approvers, voters)
 	return undecided[:min(len(undecided), maxMentionedApprovers)]
 }
 

@@ -243,7 +243,7 @@ func (s Status) PlanAcceptDifferences(others ...string) (differing []Migration, 
 	if s.Tool.Definition().StoresOnlyVersion {
 		names = append(names, s.OutOfOrder...)
 	}
-	names = append(names, ops.Without(others, names)...)
+	names = append(names, ops.Subtract(others, names)...)
 	differing = ops.Map(names, s.findMigrationOrName)
 	if len(differing) == 0 {
 		return nil, &ops.Error{Message: "The folder matches the migration history.", Hint: "There is nothing to accept.", Cause: ErrNothingToAccept}

@@ -131,7 +131,7 @@ func (s Status) planUndo(request int64, from string, includesLater bool) ([]Step
 		}
 	}
 
-	others := ops.Without(applied, own)
+	others := ops.Subtract(applied, own)
 	steps, err := s.buildDownSteps(slices.Concat(own, others), len(own))
 	if err != nil {
 		return nil, err

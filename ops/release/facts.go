@@ -108,7 +108,7 @@ func (f Facts) listUnmerged(migrations []migrate.Migration) []string {
 	}
 
 	merged := migrate.Names(f.Branch.Migrations)
-	return ops.Without(migrate.Names(migrations), merged)
+	return ops.Subtract(migrate.Names(migrations), merged)
 }
 
 // findRequest returns an open request for a pending file, or else its last one, unless that has succeeded.

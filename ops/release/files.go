@@ -16,7 +16,7 @@ func (f Facts) listNewOvertakenFiles() []string {
 	}
 
 	releasedNames := migrate.Names(f.Released.Migrations)
-	names := ops.Without(f.Status.OutOfOrder, releasedNames)
+	names := ops.Subtract(f.Status.OutOfOrder, releasedNames)
 
 	// If dbbot did not run the migrations around a late file, the history counts that file as applied.
 	var newestReleased uint64
@@ -81,7 +81,7 @@ func (f Facts) listLaterFilesBeforeDeferral() []string {
 	merged := migrate.Names(f.Branch.Migrations)
 	position := max(slices.Index(merged, deferred[0].Name), 0)
 	own := migrate.Names(f.Files.Migrations)
-	return ops.Without(merged[:position], own)
+	return ops.Subtract(merged[:position], own)
 }
 
 func (f Facts) listNewIgnoredFiles() []string {
@@ -135,7 +135,7 @@ func (f Facts) HasAcceptedDifference() bool {
 		return !findHarmfulRevert(f).IsHeld()
 	}
 
-	names := ops.Without(f.Files.IgnoredFiles, f.Released.IgnoredFiles)
+	names := ops.Subtract(f.Files.IgnoredFiles, f.Released.IgnoredFiles)
 
 	released := f.Status.MapFilesByVersion(f.Released.Migrations)
 	deferred := migrate.Names(f.Status.DeferredMigrations())

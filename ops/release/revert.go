@@ -50,7 +50,7 @@ func (f Facts) listHistoryNames(reverted []string) []string {
 	restored.Migrations = slices.Concat(f.Files.Migrations, removed)
 
 	missingAnyway := f.Status.CompareOtherFiles(restored).MissingFromFolder
-	return ops.Without(f.Status.MissingFromFolder, missingAnyway)
+	return ops.Subtract(f.Status.MissingFromFolder, missingAnyway)
 }
 
 func (f Facts) getReleasedID() string {

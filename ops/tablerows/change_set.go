@@ -180,7 +180,7 @@ func (c *changeSet) selectStillReferring(rows referringRows) []string {
 	changed := c.changesOf(rows.table).rows
 	return ops.Filter(rows.keys, func(key string) bool {
 		row := changed[key]
-		return row == nil || !row.isDeleted && !ops.ContainsAny(row.columns, rows.foreignKey.Columns)
+		return row == nil || (!row.isDeleted && !ops.ContainsAny(row.columns, rows.foreignKey.Columns))
 	})
 }
 
@@ -205,7 +205,7 @@ func (c *changeSet) tableEvents() (events []tableEvent) {
 				continue
 			}
 			event.kinds |= updates
-			event.columns = append(event.columns, ops.Without(row.columns, event.columns)...)
+			event.columns = append(event.columns, ops.Subtract(row.columns, event.columns)...)
 		}
 		events = append(events, event)
 	}

@@ -309,7 +309,7 @@ func (c *comparison) groupWantedRows(ctx context.Context, pair *tablePair) (*wan
 		return rows, nil
 	}
 
-	newColumns := ops.Without(slices.Sorted(maps.Keys(pair.newValuesSQL)), pair.columns)
+	newColumns := ops.Subtract(slices.Sorted(maps.Keys(pair.newValuesSQL)), pair.columns)
 	rows.columns = slices.Concat(pair.columns, newColumns)
 	rows.source.valueSQL = pair.wantedTextSQL
 	rows.findOrAddGroup(inserts, rows.columns).rows = pair.missing.clone()

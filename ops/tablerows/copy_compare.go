@@ -47,7 +47,7 @@ func (c *comparison) applySelection(ctx context.Context, pair *tablePair) (err e
 	if c.selection.IncludeChanged || len(c.selection.Columns) > 0 {
 		pair.exactColumns = pair.changedColumns
 	}
-	pair.countedColumns = ops.Without(pair.listValueColumns(), pair.exactColumns)
+	pair.countedColumns = ops.Subtract(pair.listValueColumns(), pair.exactColumns)
 	if len(c.selection.Columns) == 0 {
 		pair.contentColumns = pair.listContentColumns()
 	}

@@ -33,7 +33,7 @@ func (r rowDigest) shortHashAt(position int) []byte {
 
 // listHashedColumns returns the columns that have a short hash. It begins with countedColumns.
 func (t *tablePair) listHashedColumns() []string {
-	return slices.Concat(t.countedColumns, ops.Without(t.contentColumns, t.countedColumns))
+	return slices.Concat(t.countedColumns, ops.Subtract(t.contentColumns, t.countedColumns))
 }
 
 // digestsSQL selects the fields of rowDigest.

@@ -90,7 +90,7 @@ func (c *comparison) addEffectsOnTable(file *MissedFile, pair *tablePair, found 
 	isOfOtherColumns := false
 	if len(c.selection.Columns) > 0 {
 		restored = pair.changedColumns
-		others := ops.Without(pair.live.writableColumns(), restored)
+		others := ops.Subtract(pair.live.writableColumns(), restored)
 		isOfOtherColumns = len(written) > 0 && containsAll(others, written)
 	}
 

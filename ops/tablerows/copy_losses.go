@@ -138,7 +138,7 @@ func (c CopyConnection) compareScope(ctx context.Context, live *catalog, scope S
 	return compared, nil
 }
 
-func (t *tablePair) listValueColumns() []string { return ops.Without(t.columns, t.copied.KeyColumns) }
+func (t *tablePair) listValueColumns() []string { return ops.Subtract(t.columns, t.copied.KeyColumns) }
 
 // chooseTablesWithValues begins with the smallest table.
 func (c *comparison) chooseTablesWithValues(ctx context.Context, scope Scope) ([]*tablePair, error) {

@@ -110,7 +110,7 @@ func (c *comparison) assignTypedValue(ctx context.Context, typed assignment) err
 		}
 	}
 
-	choices := ops.Without(pair.live.writableColumns(), pair.live.KeyColumns)
+	choices := ops.Subtract(pair.live.writableColumns(), pair.live.KeyColumns)
 	name, exists := findTypedName(choices, typed.column)
 	if !exists {
 		return &ops.Error{
@@ -148,7 +148,7 @@ func findTypedName(names []string, typed string) (string, bool) {
 // setNewValue takes SQL for the text of a value, in which t is the row of the copy.
 func (t *tablePair) setNewValue(name, textSQL string) {
 	t.newValuesSQL[name] = textSQL
-	t.AddedColumns = ops.Without(t.AddedColumns, []string{name})
+	t.AddedColumns = ops.Subtract(t.AddedColumns, []string{name})
 }
 
 // markColumnUsed records that the values of a dropped column return under another name.

@@ -125,7 +125,7 @@ func (t *tablePair) matchColumns() {
 			t.columns = append(t.columns, live.Name)
 		}
 	}
-	t.AddedColumns = ops.Without(t.live.writableColumns(), t.columns)
+	t.AddedColumns = ops.Subtract(t.live.writableColumns(), t.columns)
 }
 
 func (t *tablePair) summarize() TableDifference {

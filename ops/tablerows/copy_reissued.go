@@ -112,7 +112,7 @@ func (c *comparison) listSamples(ctx context.Context, pairs []*tablePair) (sampl
 }
 
 func (c *comparison) newSample(pair *tablePair, column numberedColumn) numberSample {
-	sample := numberSample{pair: pair, id: column, columns: ops.Without(pair.columns, pair.live.KeyColumns)}
+	sample := numberSample{pair: pair, id: column, columns: ops.Subtract(pair.columns, pair.live.KeyColumns)}
 	sample.creationColumn, _ = ops.Find(sample.columns, func(name string) bool {
 		isKnownToDiffer := len(c.selection.Columns) > 0 && slices.Contains(pair.changedColumns, name)
 		return pair.live.findColumn(name).isCreationTime() && !isKnownToDiffer
@@ -266,10 +266,10 @@ func (n *numberSample) hasReissuedNumbers() bool {
 // isOtherRow reports whether the two rows with a number differ, and share no value that identifies a row.
 func (n *numberSample) isOtherRow(number string) bool {
 	differing := n.live[number].differingColumns(n.copied[number], n.columns)
-	sharesIdentity := slices.ContainsFunc(ops.Without(n.columns, differing), func(name string) bool {
+	sharesIdentity := slices.ContainsFunc(ops.Subtract(n.columns, differing), func(name string) bool {
 		return n.identifiesRow(number, name)
 	})
-	return !sharesIdentity && len(ops.Without(differing, []string{n.creationColumn})) > 0
+	return !sharesIdentity && len(ops.Subtract(differing, []string{n.creationColumn})) > 0
 }
 
 // identifiesRow reports whether a value of the copy is a creation time, or a text that no other row has. Numbers agree by chance.

@@ -211,7 +211,7 @@ func (t *tablePair) addChangedReference(row comparedRow, f foreignKey, clearedHa
 		t.addClearedReference(row, changed)
 	case !t.changed.has(row.address):
 		t.reassigned.add(row.address)
-		t.ReassignedColumns = append(t.ReassignedColumns, ops.Without(changed, t.ReassignedColumns)...)
+		t.ReassignedColumns = append(t.ReassignedColumns, ops.Subtract(changed, t.ReassignedColumns)...)
 	}
 }
 

@@ -51,7 +51,7 @@ func (c *comparison) readTablesWithNewNames(ctx context.Context) ([]*table, erro
 		return nil, err
 	}
 
-	newNames := ops.Without(liveNames, copiedNames)
+	newNames := ops.Subtract(liveNames, copiedNames)
 	if err := c.live.readNamedTables(ctx, newNames); err != nil {
 		return nil, err
 	}
@@ -64,8 +64,8 @@ func (c *comparison) readTablesWithNewNames(ctx context.Context) ([]*table, erro
 
 // resembles reports whether a table has the key of another one, and most of its other columns.
 func (t *table) resembles(other *table) bool {
-	columns := ops.Without(other.writableColumns(), other.KeyColumns)
-	lacked := ops.Without(columns, t.writableColumns())
+	columns := ops.Subtract(other.writableColumns(), other.KeyColumns)
+	lacked := ops.Subtract(columns, t.writableColumns())
 	hasMostColumns := len(lacked) == 0 || 2*len(lacked) < len(columns)
 	return len(t.KeyColumns) > 0 && haveSameNames(t.KeyColumns, other.KeyColumns) && hasMostColumns
 }

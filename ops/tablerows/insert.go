@@ -41,7 +41,7 @@ func (s Statement) readInsertion(ctx context.Context, c *catalog) (insert insert
 	}
 
 	for _, f := range insert.table.ReferredBy {
-		updated := ops.Without(insert.updatedColumns, insert.table.KeyColumns)
+		updated := ops.Subtract(insert.updatedColumns, insert.table.KeyColumns)
 		if !f.OnUpdate.refuses() && ops.ContainsAny(updated, f.ParentColumns) {
 			return insert, &ops.Error{
 				Message: "ON CONFLICT DO UPDATE changes a column to which other rows refer, and dbbot could not restore those.",

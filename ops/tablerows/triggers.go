@@ -246,7 +246,8 @@ func (s Statement) previewTriggers(ctx context.Context, c *catalog, events []tab
 		}
 	}
 
-	effect.Saved, effect.Unsaved = ops.SortedUnique(effect.Saved), ops.Without(effect.Unsaved, effect.Saved)
+	effect.Saved = ops.SortedUnique(effect.Saved)
+	effect.Unsaved = ops.Subtract(effect.Unsaved, effect.Saved)
 	return ops.SortedUnique(search.names), effect, nil
 }
 

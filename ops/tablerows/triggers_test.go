@@ -47,10 +47,7 @@ func TestTriggerChangesAreNamedBeforeAndAfterAndUndoneIfSaved(t *testing.T) {
 			"{[] [totals] false}", "[{{totals 1} false}]",
 		},
 		{"log through a function", afterAll, "PERFORM write_log(tg_op)", deleteFirst, `{[] ["Audit Log"] false}`, `[{{"Audit Log" 1} false}]`},
-		{
-			"function with a cursor as its argument", afterAll, "PERFORM charge('c')", deleteFirst,
-			"{[accounts] [] false}", "[{{accounts 1} true}]",
-		},
+		{"cursor", afterAll, "PERFORM charge('c')", deleteFirst, "{[accounts] [] false}", "[{{accounts 1} true}]"},
 		{"dynamic", afterAll, "EXECUTE 'UPDATE totals SET sum = 1'", deleteFirst, "{[] [] true}", "[{{totals 1} false}]"},
 		{
 			"cascade by hand", "TRIGGER react BEFORE DELETE ON payments", "DELETE FROM receipts WHERE payment = old.id", "DELETE FROM payments WHERE id = 2",

@@ -144,7 +144,7 @@ func (u UndoTable) compareSavedRows(
 			deleted.Rows++
 		default:
 			updatedColumns = slices.Concat(r.untouched, updatedColumns)
-			later.ChangedColumns = append(later.ChangedColumns, ops.Without(r.overwritten, later.ChangedColumns)...)
+			later.ChangedColumns = append(later.ChangedColumns, ops.Subtract(r.overwritten, later.ChangedColumns)...)
 			hasChangedSince = len(r.overwritten) > 0
 		}
 

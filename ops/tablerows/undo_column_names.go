@@ -46,7 +46,7 @@ func (u UndoTable) matchColumnsByName(
 	if evidence.earlier == nil && saved.HasWholeRows {
 		evidence.earlier = saved.Columns
 	}
-	evidence.missing = ops.Without(saved.Columns, evidence.live)
+	evidence.missing = ops.Subtract(saved.Columns, evidence.live)
 
 	altered := tx.QueryRow(ctx, alteredColumnsSQL, t.Name, u.String())
 	if err := altered.Scan(&evidence.droppedSince, &evidence.alteredSince); err != nil {
@@ -79,8 +79,8 @@ func (n nameEvidence) isUnclear(name string) bool {
 	mayBeAddedAgain := n.droppedSince > len(n.missing) && slices.Contains(n.alteredSince, name)
 
 	// Added columns come last. So a new name before this one is a renamed column, which must lack its earlier name.
-	newNamesBefore := ops.Without(n.live[:slices.Index(n.live, name)], n.earlier)
-	mayHaveTakenName := n.earlier != nil && len(newNamesBefore) > len(ops.Without(n.earlier, n.all))
+	newNamesBefore := ops.Subtract(n.live[:slices.Index(n.live, name)], n.earlier)
+	mayHaveTakenName := n.earlier != nil && len(newNamesBefore) > len(ops.Subtract(n.earlier, n.all))
 	return mayBeAddedAgain || mayHaveTakenName
 }
 
@@ -93,7 +93,7 @@ func (n nameEvidence) listNewNames() []string {
 	if n.earlier == nil {
 		return nil
 	}
-	return ops.Without(n.live, n.earlier)
+	return ops.Subtract(n.live, n.earlier)
 }
 
 func (u UndoTable) unclearColumnError(t *table, name string) error {

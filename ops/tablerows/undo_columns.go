@@ -48,13 +48,13 @@ func matchColumnsByNumber(layout tableLayout, t *table, savedNames []string) (ma
 		}
 	}
 
-	match.dropped = ops.Without(savedNames, remaining)
+	match.dropped = ops.Subtract(savedNames, remaining)
 	return match
 }
 
 // toLiveNames omits the dropped columns.
 func (c columnMatch) toLiveNames(savedNames []string) []string {
-	return ops.Map(ops.Without(savedNames, c.dropped), func(name string) string {
+	return ops.Map(ops.Subtract(savedNames, c.dropped), func(name string) string {
 		if rename, isRenamed := ops.Find(c.renamed, func(r Rename) bool { return r.Old == name }); isRenamed {
 			return rename.New
 		}
@@ -140,7 +140,7 @@ func (s savedRows) checkRequiredColumns() error {
 		return nil
 	}
 
-	for _, name := range ops.Without(s.table.writableColumns(), s.columns) {
+	for _, name := range ops.Subtract(s.table.writableColumns(), s.columns) {
 		if s.table.findColumn(name).isRequired() {
 			return &ops.Error{
 				Message: fmt.Sprintf("The rows cannot return, because the column %s of %s is new and required.",

@@ -86,7 +86,7 @@ func (u UndoTable) matchSavedTable(
 
 	var match columnMatch
 	if layout.hasNumbersOf(t) {
-		names := slices.Concat(saved.Columns, ops.Without(saved.KeyColumns, saved.Columns))
+		names := slices.Concat(saved.Columns, ops.Subtract(saved.KeyColumns, saved.Columns))
 		match = matchColumnsByNumber(layout.Tables[t.Name], t, names)
 	} else {
 		match, err = u.matchColumnsByName(ctx, c.conn, layout.Tables[t.Name], t, saved)

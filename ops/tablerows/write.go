@@ -193,7 +193,7 @@ func (s savedWrite) buildDelete(plan *tablePlan) string {
 // buildUpdate returns "" if the table has no rows of these kinds, or no column to change.
 func (s savedWrite) buildUpdate(plan *tablePlan, kinds writeKinds) string {
 	t := plan.table
-	changeable := ops.Filter(ops.Without(plan.columns, t.KeyColumns), func(name string) bool {
+	changeable := ops.Filter(ops.Subtract(plan.columns, t.KeyColumns), func(name string) bool {
 		return !t.findColumn(name).IsAlwaysIdentity
 	})
 	if plan.kinds()&kinds == 0 || len(changeable) == 0 {

@@ -224,7 +224,7 @@ func (t *tablePlan) tableEvent() tableEvent {
 	event := tableEvent{table: t.table, kinds: t.kinds()}
 	for _, group := range t.groups {
 		if group.kind == updates && group.rows.count > 0 {
-			event.columns = append(event.columns, ops.Without(group.columns, event.columns)...)
+			event.columns = append(event.columns, ops.Subtract(group.columns, event.columns)...)
 		}
 	}
 	return event
@@ -254,6 +254,7 @@ func (w *writePlan) findTriggers(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	w.preview.RunningTriggers, w.preview.TriggerEffect = ops.SortedUnique(running.names), running.unsavedEffect()
+	w.preview.RunningTriggers = ops.SortedUnique(running.names)
+	w.preview.TriggerEffect = running.unsavedEffect()
 	return nil
 }

@@ -55,7 +55,7 @@ func (r restoreDirection) listWarnings(b backup.Backup, preview restore.Preview)
 	if len(r.source.Hide) > 0 {
 		personalData += " That includes the hidden columns " + joinColumns(r.source.Hide) + "."
 	}
-	exposed := ops.Without(r.source.Hide, r.target.Hide)
+	exposed := ops.Subtract(r.source.Hide, r.target.Hide)
 	if len(exposed) > 0 && r.target.Name != "" {
 		personalData += " To keep them out of /db query, add " + joinColumns(exposed) + " to " +
 			hostvar.Choose(hostvar.Hide, "the setting hide of "+ops.PrintableName(r.target.Name)) + "."

@@ -59,7 +59,7 @@ func reportQueryRoleRights(report checkReport, rights query.RoleRights, database
 				"If a column is harmless, list it in show.")
 	}
 
-	otherExposed := ops.Without(rights.ExposedColumns, rights.HiddenGrants)
+	otherExposed := ops.Subtract(rights.ExposedColumns, rights.HiddenGrants)
 	const useOwnRole = "Use a role that only reads granted columns. The manual's page on queries has the SQL."
 	switch {
 	case rights.CanWrite:

@@ -160,7 +160,7 @@ func (s *setupRun) planRoles(ctx context.Context, d databaseSetup, roles ownRole
 	}
 
 	plan.variables, plan.secrets = s.assignVariables(d.Database, newAddresses)
-	plan.grants = ops.Without(missing.Statements(), plan.required)
+	plan.grants = ops.Subtract(missing.Statements(), plan.required)
 	// PostgreSQL allows these only to a superuser, but providers such as Neon also to their administration role.
 	plan.optional = ops.Filter(missing.SuperuserStatements(), func(sql string) bool { return strings.HasPrefix(sql, "CREATE EXTENSION") })
 	if d.skipsStatistics {

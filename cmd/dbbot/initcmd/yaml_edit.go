@@ -209,5 +209,5 @@ func editList(text, path string, current, wanted []string) (_ string, err error)
 
 // subtract returns each item once.
 func subtract(items, removed []string) []string {
-	return ops.AppendNew(nil, ops.Without(items, removed)...)
+	return ops.AppendNew(nil, ops.Subtract(items, removed)...)
 }

@@ -186,7 +186,7 @@ func (r *review) listRoles(o changedObject) []string {
 
 	roles := ops.Map(grants, func(g schema.Grant) string { return g.Role })
 	roles = append(roles, ops.Filter([]string{o.Before.Owner, o.After.Owner}, func(owner string) bool { return owner != "" })...)
-	roles = ops.Without(roles, r.after.Superusers)
+	roles = ops.Subtract(roles, r.after.Superusers)
 	return ops.SortedUnique(roles)
 }
 

@@ -89,7 +89,7 @@ func isNegation(n *pg.Node) bool {
 func isSubset(some, all []string) bool { return len(listMissing(some, all)) == 0 }
 
 func listMissing(wanted, present []string) []string {
-	missing := ops.Without(wanted, present)
+	missing := ops.Subtract(wanted, present)
 	return ops.SortedUnique(missing)
 }
 

@@ -81,7 +81,8 @@ func describeActions(failures []probe.Failure) string {
 		if f.Table == probe.UsersTable {
 			return userActions[f.Command]
 		}
-		tables, commands = ops.AppendNew(tables, TableKey(f.Table).String()), ops.AppendNew(commands, f.Command)
+		tables = ops.AppendNew(tables, TableKey(f.Table).String())
+		commands = ops.AppendNew(commands, f.Command)
 	}
 
 	if len(commands) > 1 {

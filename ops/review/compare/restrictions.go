@@ -117,7 +117,7 @@ func (t tablePair) findColumnRestrictions(report *Report) (restrictions []Restri
 	for _, old := range t.before.Columns {
 		c := t.findColumnAfter(old.Number)
 		object := Object{t.after.Key, c.Name}
-		lostValues := ops.Without(old.EnumValues, c.EnumValues)
+		lostValues := ops.Subtract(old.EnumValues, c.EnumValues)
 		if c.IsNotNull && !old.IsNotNull {
 			restrictions = append(restrictions, Restriction{Object: object, Kind: NewNotNull})
 		}

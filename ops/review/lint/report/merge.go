@@ -31,8 +31,8 @@ func CheckMerge(set migrate.MigrationSet, unapplied []migrate.Migration) []Findi
 		}
 	}
 
-	set.Faults = ops.Without(set.Faults, change.Base.Faults)
-	set.BranchConflicts = ops.Without(set.BranchConflicts, change.Base.BranchConflicts)
+	set.Faults = ops.Subtract(set.Faults, change.Base.Faults)
+	set.BranchConflicts = ops.Subtract(set.BranchConflicts, change.Base.BranchConflicts)
 	return ops.Filter(BranchChanges{Files: files}.FileChangeFindings(set), func(f Finding) bool { return f.Level != lint.Note })
 }
 
