@@ -68,7 +68,7 @@ func (w *World) AddQueryShop(t *testing.T, databases programtest.Databases) {
 	t.Helper()
 	w.File, w.Shop = findConfig("query.yml"), programtest.NewPrismaShop(t, databases)
 	w.Shop.BackupURL, w.Shop.Store = databases.BackupURL(w.Shop.Database), t.TempDir()
-	role := "query_" + w.Shop.Database
+	role := "dbbot_query_" + w.Shop.Database // the grants to other names would count as drift
 	login := " LOGIN PASSWORD '" + clustertest.SCRAMVerifier(programtest.Password) + "'"
 	clustertest.Exec(t, databases.Server.URL("postgres"), "CREATE ROLE "+role+login)
 	w.Shop.QueryURL = clustertest.URLForRole(t, w.Shop.URL, role, programtest.Password)
