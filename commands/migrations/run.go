@@ -219,7 +219,7 @@ func (m migrationChange) createRecoveryPointAndMigrate(
 	AddDeadlocks(&view, report.Deadlocks)
 	if plan.Steps[0].Down {
 		view.Short.AddParagraph(ops.NoSeverity, plan.describePartialRun(len(report.FinishedSteps)))
-		m.tools.addUnreturnedRows(ctx, &view, request, stored, steps[:len(report.FinishedSteps)])
+		view.AddResults(m.tools.checkUnreturnedRows(ctx, request, plan, len(report.FinishedSteps)))
 		m.tools.noteUndoneFiles(ctx, &view, request, plan)
 	} else {
 		m.tools.offerUndo(ctx, &view, recording, report)
@@ -277,17 +277,21 @@ func (m migrationChange) endAndInspectOrphanedRun(
 	if result.Outcome != apply.NoStepDone {
 		view = m.tools.AddOrphanedRecoveryPoint(ctx, request, plan.Alias, plan.recovery(), view)
 	}
+	var unreturned *answer.Section
 	if plan.Steps[0].Down {
+		unreturned = m.tools.checkUnreturnedRows(ctx, request, plan, len(result.FinishedSteps))
 		m.tools.noteUndoneFiles(ctx, &view, request, plan)
 	}
 	switch result.Outcome {
 	case apply.AllStepsDone:
 		view = view.WithShortTitle(requests.PastPlanTitle(request))
+		view.AddResults(unreturned)
 		m.tools.offerUndoOfOrphanedRun(ctx, &view, request, plan)
 		return command.ChangeDone, view, nil
 	case apply.SomeStepsDone:
 		view.Lead = plan.describePartialRun(len(result.FinishedSteps))
 		view = view.WithShortTitle("Failed: " + requests.PlanTitle(request))
+		view.AddResults(unreturned)
 		m.tools.offerUndoOfOrphanedRun(ctx, &view, request, plan)
 		return command.ChangePartial, view, nil
 	case apply.NoStepDone:

@@ -177,7 +177,7 @@ func (t Tools) addUndoCheck(
 		section.Severity = ops.Warning
 		section.Summary = answer.Textf("The schema differs from that before the migration, in %s.", object)
 	default:
-		section.Summary = answer.PlainText("The schema is as before the migration.")
+		section.Summary = answer.PlainText("The schema changes are taken back.")
 	}
 	outcome.AddWithSeverity(&section)
 	outcome.Short.AddWithSeverity(answer.Paragraph(section.Severity, section.Summary))

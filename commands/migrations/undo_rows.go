@@ -146,22 +146,15 @@ func buildUnreturnedSection(lines []string, counts []reverse.Count, target ops.T
 	return fillSection(section, answer.TruncateLines(maxShownLosses, answer.NonEmptyLines(lines...), moreInDetails))
 }
 
-// addUnreturnedRows names the saved rows that the finished steps have not returned.
-func (t Tools) addUnreturnedRows(
-	ctx context.Context, outcome *answer.View, request approval.Request, stored storedReverses,
-	finished []apply.PreparedStep,
-) {
-	_, reverses := stored.listReverses(ops.Map(finished, func(s apply.PreparedStep) migrate.Step { return s.Step }))
-	if !slices.ContainsFunc(reverses, func(r *reverse.Reverse) bool { return len(r.Tables) > 0 }) {
-		return
-	}
+// checkUnreturnedRows names the saved rows that the finished steps have not returned. The result may be nil.
+func (t Tools) checkUnreturnedRows(
+	ctx context.Context, request approval.Request, plan MigrationPlan, finishedCount int,
+) *answer.Section {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), outcomeReadTimeout)
 	defer cancel()
-	session := t.Migrator.NewSession(request.Target.Database)
-	defer session.Close()
 
-	var counts []reverse.Count
-	_, err := session.RunReadOnly(ctx, tablerows.StoreResult(&counts, reverse.ReadUnreturnedRows(reverses)))
+	plan.Steps = plan.Steps[:finishedCount]
+	counts, err := t.readUnreturnedRows(ctx, plan)
 	lines := ops.Map(counts, func(c reverse.Count) string { return describeRows("Undo has not returned %s", c) })
 	if err != nil {
 		t.logUndoError("undo: could not read which rows have not returned", request, err)
@@ -173,5 +166,23 @@ func (t Tools) addUnreturnedRows(
 		section.Lines = append(section.Lines, answer.PlainText(
 			"Later writes were in the way. The old values stay saved for the rest of the week."))
 	}
-	outcome.AddResults(section)
+	return section
+}
+
+func (t Tools) readUnreturnedRows(ctx context.Context, plan MigrationPlan) (counts []reverse.Count, _ error) {
+	_, stored, err := t.addStoredReverses(ctx, plan, migrate.MigrationSet{})
+	var reverses []*reverse.Reverse
+	for _, step := range ops.Filter(plan.Steps, func(s plannedStep) bool { return s.ReverseOf != 0 }) {
+		if _, file, isFound := stored.find(step.Name); isFound && len(file.Reverse.Tables) > 0 {
+			reverses = append(reverses, file.Reverse)
+		}
+	}
+	if err != nil || len(reverses) == 0 {
+		return nil, err
+	}
+
+	session := t.Migrator.NewSession(plan.Alias)
+	defer session.Close()
+	_, err = session.RunReadOnly(ctx, tablerows.StoreResult(&counts, reverse.ReadUnreturnedRows(reverses)))
+	return counts, err
 }
