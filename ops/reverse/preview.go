@@ -9,7 +9,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/tablerows"
@@ -28,10 +27,11 @@ const (
 	SampleRows = 200
 )
 
-// These figures are from BenchmarkSaving.
+// These figures are from the benchmarks of this package.
 const (
-	copiedBytesPerSecond   = 25 << 20
-	searchedBytesPerSecond = 500 << 20
+	comparedBytesPerSecond = 40 << 20
+	copiedBytesPerSecond   = 120 << 20 // of a table that only loses columns
+	searchedBytesPerSecond = 500 << 20 // assumed
 	timePerSavedRow        = 30 * time.Microsecond
 	roundTripsPerStatement = 7
 	roundTripsPerFile      = 6
@@ -113,14 +113,26 @@ func (r *Reverse) CheckTables(ctx context.Context, database connect.Reader) (*Re
 		return nil, err
 	}
 	roundTrips := roundTripsPerFile + roundTripsPerStatement*len(r.SavedStatements)
-	searched := ops.Filter(r.Tables, func(t SavedTable) bool { return t.MayGetRows && !t.IsCopied() })
-
 	r.SavingTime = time.Since(startedAt)*time.Duration(roundTrips) + time.Duration(r.SavedRows)*timePerSavedRow
-	r.SavingTime += time.Second * time.Duration(sumBytes(r.ListCopiedTables())) / copiedBytesPerSecond
-	r.SavingTime += time.Second * time.Duration(sumBytes(searched)) / searchedBytesPerSecond
+	for _, t := range r.Tables {
+		r.SavingTime += t.estimateReadingTime()
+	}
 
 	const minRowBytes = 32
 	mayBeLarge := func(t SavedTable) bool { return !t.IsCopied() && t.Bytes > tablerows.MaxRows*minRowBytes }
 	r.MayExceedRows = r.MayExceedRows && slices.ContainsFunc(r.Tables, mayBeLarge)
 	return r, nil
+}
+
+func (s SavedTable) estimateReadingTime() time.Duration {
+	atOneBytePerSecond := time.Duration(s.Bytes) * time.Second
+	switch {
+	case s.IsCopied() && s.IsWritten:
+		return atOneBytePerSecond / comparedBytesPerSecond
+	case s.IsCopied():
+		return atOneBytePerSecond / copiedBytesPerSecond
+	case s.MayGetRows:
+		return atOneBytePerSecond / searchedBytesPerSecond
+	}
+	return 0
 }
