@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/sql/effects"
 	"github.com/dbbot/dbbot/ops/tablerows"
 )
 
@@ -19,12 +18,14 @@ func (p *proof) followStatements(ctx context.Context) error {
 		return err
 	}
 
+	filled := ops.Map(p.reverse.FilledTables, p.file.findNameAfter)
 	isFollowed := map[string]bool{} // a seed file has thousands of similar statements
 	for i, statement := range p.file.Script.Statements {
 		write, isPlain := p.file.findPlainWrite(i)
 		isSaved := slices.Contains(p.reverse.SavedStatements, i)
 		similar := statement.Tag + write.TableKey()
-		if !isPlain || p.isFill(i, write) || (isFollowed[similar] && !isSaved) {
+		isFill := isOfTable(write, filled...) && !slices.ContainsFunc(p.file.byStatement[i], p.file.changesOldValues)
+		if !isPlain || isFill || (isFollowed[similar] && !isSaved) {
 			continue
 		}
 		isFollowed[similar] = true
@@ -41,12 +42,6 @@ func (p *proof) followStatements(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// isFill reports whether a plain statement updates only new columns, and is not saved.
-func (p *proof) isFill(statement int, write effects.Effect) bool {
-	isFilled := isOfTable(write, ops.Map(p.reverse.FilledTables, p.file.findNameAfter)...)
-	return isFilled && !slices.ContainsFunc(p.file.byStatement[statement], p.file.changesOldValues)
 }
 
 func (p *proof) readTableNames(ctx context.Context) (map[uint32]tableWrites, error) {
