@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrator"
 	"github.com/dbbot/dbbot/ops/release/harmstore"
@@ -204,19 +205,7 @@ func (m migrationChange) createRecoveryPointAndMigrate(
 		return BuildBlockedView(plan.Alias, report).WithNotes(recoveryPoint.backupNotes()...), err
 	}
 
-	if failure := report.Failure; failure != nil && len(report.FinishedSteps) < len(steps) {
-		file := steps[len(report.FinishedSteps)].Step.File()
-		failure.Text = showSQL(file, failure.Text)
-		failure.OffendingRowsSQL = showSQL(file, failure.OffendingRowsSQL)
-	}
-
-	view := migrationOutcomeView(files.Set, plan, report, err)
-	view.Result.FinishedSteps = len(report.FinishedSteps)
-	view.Lead = append(view.Lead, describeCommit(files.Set.Commit)...)
-	view.Short = shortOutcomeView(chooseOutcomeTitle(request, steps, err != nil), files.Set, plan, report, err)
-	AddWaits(&view, report)
-	AddServerWarnings(&view, report.Warnings)
-	AddDeadlocks(&view, report.Deadlocks)
+	view := buildRunView(request, files.Set, plan, steps, report, err)
 	if plan.Steps[0].Down {
 		view.Short.AddParagraph(ops.NoSeverity, plan.describePartialRun(len(report.FinishedSteps)))
 		view.AddResults(m.tools.checkUnreturnedRows(ctx, request, plan, len(report.FinishedSteps)))
@@ -241,6 +230,27 @@ func (m migrationChange) createRecoveryPointAndMigrate(
 		return view, err
 	}
 	return recoveryPoint.addRecoverySection(view, plan.Alias), err
+}
+
+// buildRunView says what a run has done, without what people can do next.
+func buildRunView(
+	request approval.Request, set migrate.MigrationSet, plan MigrationPlan, steps []apply.PreparedStep,
+	report apply.Report, err error,
+) answer.View {
+	if failure := report.Failure; failure != nil && len(report.FinishedSteps) < len(steps) {
+		file := steps[len(report.FinishedSteps)].Step.File()
+		failure.Text = showSQL(file, failure.Text)
+		failure.OffendingRowsSQL = showSQL(file, failure.OffendingRowsSQL)
+	}
+
+	view := migrationOutcomeView(set, plan, report, err)
+	view.Result.FinishedSteps = len(report.FinishedSteps)
+	view.Lead = append(view.Lead, describeCommit(set.Commit)...)
+	view.Short = shortOutcomeView(chooseOutcomeTitle(request, steps, err != nil), set, plan, report, err)
+	AddWaits(&view, report)
+	AddServerWarnings(&view, report.Warnings)
+	AddDeadlocks(&view, report.Deadlocks)
+	return view
 }
 
 func (t Tools) chooseRunner(plan MigrationPlan) StepRunner {
