@@ -27,14 +27,34 @@ func TestLineOfAnEarlierVersionIsShownButNotRun(t *testing.T) {
 // Binding a call checks names, kinds and databases, but parses no text.
 func TestBindRefusesUnknownCommandsArgumentsAndDatabases(t *testing.T) {
 	c := AllCommands(Tools{Targets: ShopTargets})
-	for call, want := range map[string]string{
-		`{"command":"dance"}`: "This version of dbbot does not know “dance”.",
-		`{"command":"terminate","args":{"database":"orders","pid":"4242"}}`:         "This version of dbbot does not know “terminate 4242 orders”.",
-		`{"command":"terminate","args":{"database":"payments","pid":4242}}`:         "There is no database called “payments”.",
-		`{"command":"terminate","args":{"database":"orders","pid":42,"force":"x"}}`: "This version of dbbot does not know “terminate 42 orders”.",
-		`{"command":"terminate","args":{"database":"orders"}}`:                      "“terminate” also needs the pid.",
-		`{"command":"locks","args":{"database":"status orders"}}`:                   "There is no database called “status orders”.",
+	for _, refusal := range [][2]string{
+		{
+			`{"command":"dance"}`,
+			"This version of dbbot does not know “dance”.",
+		},
+		{
+			`{"command":"terminate","args":{"database":"orders","pid":"4242"}}`,
+			"This version of dbbot does not know “terminate 4242 orders”.",
+		},
+		{
+			`{"command":"terminate","args":{"database":"payments","pid":4242}}`,
+			"There is no database called “payments”.",
+		},
+		{
+			`{"command":"terminate","args":{"database":"orders","pid":42,"force":"x"}}`,
+			"This version of dbbot does not know “terminate 42 orders”.",
+		},
+		{
+			`{"command":"terminate","args":{"database":"orders"}}`,
+			"“terminate” also needs the pid.",
+		},
+		{
+			`{"command":"locks","args":{"database":"status orders"}}`,
+			"There is no database called “status orders”.",
+		},
 	} {
+		call := refusal[0]
+		want := refusal[1]
 		if _, err := c.Bind(ops.ParseCommandCall(call)); err == nil || err.Error() != want {
 			t.Errorf("%s: error = %v, want %s", call, err, want)
 		}

@@ -170,7 +170,9 @@ func describeOtherStatement(s script.Statement) change {
 
 // describeIndex returns "on orders (customer_id)", which says more than the generated name of an index.
 func describeIndex(s *pg.IndexStmt) string {
-	columns := ops.Map(s.GetIndexParams(), func(p *pg.Node) string { return cmp.Or(p.GetIndexElem().GetName(), "expression") })
+	columns := ops.Map(s.GetIndexParams(), func(p *pg.Node) string {
+		return cmp.Or(p.GetIndexElem().GetName(), "expression")
+	})
 	return "on " + relationName(s.GetRelation()) + " (" + strings.Join(columns, ", ") + ")"
 }
 

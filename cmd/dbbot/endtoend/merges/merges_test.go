@@ -128,7 +128,9 @@ func TestLargerRequestReplacesOnlyEarlierOneOfSamePerson(t *testing.T) {
 		c.World.Shop.WriteFile(t, fmt.Sprintf("2027010100000%d_t/migration.sql", i),
 			fmt.Sprintf("CREATE TABLE t%d (id int);", i))
 	}
-	for _, request := range []string{"ben> /db migrate up 1", "ana> /db migrate up 2", "ana> /db migrate up", "ana> /db migrate up 3"} {
+	for _, request := range []string{
+		"ben> /db migrate up 1", "ana> /db migrate up 2", "ana> /db migrate up", "ana> /db migrate up 3",
+	} {
 		c.PlaySteps(request+" shop", "bot to everyone: ✋ …")
 	}
 
@@ -162,7 +164,9 @@ func TestPendingCardNamesPresentLeadsAfterNewSettings(t *testing.T) {
 func TestRequestRunsOnlyItsFilesWithEachTool(t *testing.T) {
 	t.Parallel()
 	for tool, pattern := range map[string]string{
-		"prisma": "2027010100000%d_t/migration.sql", "supabase": "2027010100000%d_t.sql", "drizzle": "2027010100000%d_t/migration.sql",
+		"prisma":   "2027010100000%d_t/migration.sql",
+		"supabase": "2027010100000%d_t.sql",
+		"drizzle":  "2027010100000%d_t/migration.sql",
 	} {
 		t.Run(tool, func(t *testing.T) {
 			t.Parallel()

@@ -19,8 +19,8 @@ type AppliedFile struct {
 }
 
 // FindChanges returns the changes that can break code written before the migrations. An object that the steps drop and
-// create again is no change. The function only reads the files. unread has the names of migrations that it could not read
-// completely.
+// create again is no change. The function only reads the files. unread has the names of migrations that it could not
+// read completely.
 func FindChanges(files []AppliedFile) (changes []Change, unread []string) {
 	tracker := NewTracker(nil)
 	for _, file := range files {
