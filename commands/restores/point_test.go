@@ -47,7 +47,7 @@ func TestRelativeTimeSelectsBackupFromBeforeIt(t *testing.T) {
 			t.Errorf("before the release, %s: backup = %s, %v, want that of November 22", name, b.ID, err)
 		}
 	}
-	_, err := ParseChange(t, tools, "restore 2020-01-01T00:00Z over orders").Plan(t.Context())
+	_, err = ParseChange(t, tools, "restore 2020-01-01T00:00Z over orders").Plan(t.Context())
 	if err == nil || !strings.HasPrefix(err.Error(), "No backup of orders is from before 2020-01-01 00:00 UTC.") {
 		t.Errorf("before the oldest backup: error = %v, want that there is none", err)
 	}
