@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dbbot/dbbot/ops/review/lint"
 	"github.com/dbbot/dbbot/ops/review/lint/locking"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
 )
@@ -23,30 +24,14 @@ const minRowLockWait = time.Second
 // TableWaits returns the longest wait for each table, the longest first. A transaction keeps its locks until it ends, so the statements after
 // the one that took the lock count, too. Where the application's own statements ran at the same time, their waits count instead.
 func (t *Trace) TableWaits() (waits []TableWait) {
-	longest := map[string]TableWait{}
-	for _, step := range t.Steps {
-		held := map[string]TableWait{} // by the open transaction
-		for _, s := range step.Statements {
-			for relation, wait := range held {
-				if s.Trace.HeldModes[relation] == "" {
-					delete(held, relation)
-					continue
-				}
-				wait.Duration += s.Took
-				held[relation] = wait
-			}
-			for _, lock := range s.Trace.Locks {
-				addLock(held, lock, s.Took)
-			}
-			for relation, wait := range held {
-				if wait.Duration > longest[relation].Duration {
-					longest[relation] = wait
-				}
-			}
-		}
-	}
+	blockedReads := t.measureLocks(locking.AccessExclusive)
 	rowLockWaits := maps.Clone(t.MeasuredWaits)
-	for relation, wait := range longest {
+	for relation, duration := range t.measureLocks(locking.Share) {
+		wait := TableWait{Relation: relation, Access: "writes", Duration: duration}
+		// A moment without reads, such as after a long CREATE INDEX, does not make the whole wait one of reads.
+		if blockedReads[relation] > min(duration/2, lint.MinWarningWait) {
+			wait.Access = "reads and writes"
+		}
 		_, name := schema.SplitKey(relation)
 		delete(rowLockWaits, name)
 		if measured, isMeasured := t.MeasuredWaits[name]; isMeasured {
@@ -65,17 +50,25 @@ func (t *Trace) TableWaits() (waits []TableWait) {
 	return waits
 }
 
-func addLock(held map[string]TableWait, lock locking.Lock, took time.Duration) {
-	access := lock.BlockedAccess()
-	if access == "" {
-		return
+// measureLocks returns the longest time for which a transaction holds each relation in minMode or a stronger one.
+func (t *Trace) measureLocks(minMode string) map[string]time.Duration {
+	longest := map[string]time.Duration{}
+	for _, step := range t.Steps {
+		held := map[string]time.Duration{} // by the open transaction
+		for _, s := range step.Statements {
+			maps.DeleteFunc(held, func(key string, _ time.Duration) bool { return s.Trace.HeldModes[key] == "" })
+			for _, lock := range s.Trace.Locks {
+				if _, isHeld := held[lock.Relation]; !isHeld && locking.StrongerMode(lock.Mode, minMode) == lock.Mode {
+					held[lock.Relation] = 0
+				}
+			}
+			for relation := range held {
+				held[relation] += s.Took
+				longest[relation] = max(longest[relation], held[relation])
+			}
+		}
 	}
-	wait, isHeld := held[lock.Relation]
-	if !isHeld {
-		wait = TableWait{Relation: lock.Relation, Duration: took}
-	}
-	wait.Access = access
-	held[lock.Relation] = wait
+	return longest
 }
 
 // StatementTime returns how long all statements took together.
