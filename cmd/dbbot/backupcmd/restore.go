@@ -230,6 +230,9 @@ func (r RestoreCommand) printPreviewAndConfirm(
 	for _, warning := range direction.listWarnings(b, preview) {
 		printLine("WARNING: %s", warning)
 	}
+	if err := r.printPreviewAsJSON(p, preview); err != nil {
+		return false, err
+	}
 	switch {
 	case len(preview.Faults) > 0 && to.ReplacesLive:
 		return false, target.suggestOwnLogin(preview.FaultsError(), direction.source.Name)
@@ -247,6 +250,14 @@ func (r RestoreCommand) printPreviewAndConfirm(
 		return false, p.Confirm(ctx, target.typedName, r.Confirm, consequence)
 	}
 	return false, nil
+}
+
+// printPreviewAsJSON prints nothing without --look, because the result is then the only JSON.
+func (r RestoreCommand) printPreviewAsJSON(p *terminal.Process, preview any) error {
+	if !r.Look || !r.JSON {
+		return nil
+	}
+	return json.NewEncoder(p.Stdout).Encode(preview)
 }
 
 func printLines(p *terminal.Process, lines []string) {

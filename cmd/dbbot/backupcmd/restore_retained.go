@@ -39,6 +39,10 @@ func (r RestoreCommand) undoRestore(ctx context.Context, p *terminal.Process, da
 		effect = restores.InPlaceUndoText
 	}
 	consequence := retained.Name + " has " + returningData + ". " + effect
+	if r.Look {
+		fmt.Fprintln(p.Stderr, consequence)
+		return r.printPreviewAsJSON(p, retained)
+	}
 	if err := p.Confirm(ctx, database, r.Confirm, consequence); err != nil {
 		return terminal.AdaptError(ctx, err)
 	}
@@ -88,6 +92,10 @@ func (r RestoreCommand) confirmAndDropRetainedDatabase(
 	}
 	consequence := fmt.Sprintf("%s (%s) will be deleted for good. It was %s until %s UTC.",
 		retained.Name, ops.Bytes(retained.Bytes), database, retained.Since.UTC().Format("2006-01-02 15:04"))
+	if r.Look {
+		fmt.Fprintln(p.Stderr, consequence)
+		return r.printPreviewAsJSON(p, retained)
+	}
 	if err := p.Confirm(ctx, retained.Name, r.Confirm, consequence); err != nil {
 		return terminal.AdaptError(ctx, err)
 	}

@@ -115,7 +115,9 @@ func TestBackupVerifyAndRestoreWorkWithoutConfiguration(t *testing.T) {
 	out, _ = d.expectExit(0, "verify", string(b.ID), "--store", d.store, "--how", "checksum", "--json")
 	d.expectContains(out, `"How":"checksum"`, `"ID":"`+string(b.ID)+`"`)
 
-	_, errs := d.expectExit(0, "restore", "latest", "into", d.live+"_new", "--store", d.store, "-i", d.key, "--look")
+	out, errs := d.expectExit(0,
+		"restore", "latest", "into", d.live+"_new", "--store", d.store, "-i", d.key, "--look", "--json")
+	d.expectContains(out, `{"Name":"`+d.live+`_new"`, `"NeededBytes":`)
 	d.expectContains(errs, "dbbot restores it into "+d.live+"_new on")
 	out, _ = d.expectExit(0, "restore", "latest", "into", d.live+"_new", "--store", d.store, "-i", d.key)
 	d.expectContains(out, d.live+"_new is restored from "+string(b.ID))
@@ -144,6 +146,10 @@ func TestRestoreOverLiveDatabaseNeedsConfirmationAndCanBeUndone(t *testing.T) {
 	d.expectContains(out, d.live+" is restored from", "The previous database is kept as")
 	if n := d.countRows(); n != 500 {
 		t.Errorf("rows after the restore = %d, want 500", n)
+	}
+	for _, action := range []string{"release", "undo"} {
+		out, _ = d.expectExit(0, "restore", action, d.live, "--look", "--json", "--confirm", d.live)
+		d.expectContains(out, `"LiveName":"`+d.live+`"`)
 	}
 	d.expectExit(1, "restore", "undo", d.live, "--confirm", "no")
 	out, _ = d.expectExit(0, "restore", "undo", d.live, "--confirm", d.live)
