@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/parse"
+	"github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
 )
 
@@ -127,4 +128,20 @@ func TestFormattedChangeParsesToSameCall(t *testing.T) {
 			t.Fatalf("%q: database = %q, want %q", words, call.Targets[0].Database, args["database"])
 		}
 	})
+}
+
+func TestSuggestedChangeKeepsTheReason(t *testing.T) {
+	t.Parallel()
+	c := AllCommands(wiredtest.Tools{Targets: ShopTargets})
+
+	for _, line := range []string{
+		"run DELETE FROM users WHERE id = 5 prod", "run DELETE FROM users WHERE id = 5", "migrate up oders",
+		"backup now orders reporting", "DELETE FROM users WHERE id = 5",
+	} {
+		_, err := c.ParseLine(line + " -- GDPR request")
+		suggestions := ops.ExplainError(err, "").Suggestions
+		if len(suggestions) == 0 || suggestions[0].Call.Reason != "GDPR request" {
+			t.Errorf("%q: got %v with %+v, want a button with the reason", line, err, suggestions)
+		}
+	}
 }

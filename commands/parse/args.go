@@ -1,6 +1,7 @@
 package parse
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -300,6 +301,26 @@ func withReason(c command.BoundCall, reason string) (command.BoundCall, error) {
 	}
 	c.Call.Reason = ops.Printable(ops.Redact(reason), MaxReasonRunes)
 	return c, nil
+}
+
+// addReasonToSuggestions lets the buttons of a refusal, which may be nil, request their change with the typed reason.
+func addReasonToSuggestions(err error, reason string) error {
+	refusal, isRefusal := errors.AsType[*ops.Error](err)
+	if !isRefusal {
+		return err
+	}
+
+	for i, suggestion := range refusal.Suggestions {
+		if command.FindInfo(suggestion.Call.Path).Risk == ops.RiskRead {
+			continue
+		}
+		bound, tooLong := withReason(command.BoundCall{Call: suggestion.Call}, reason)
+		if tooLong != nil {
+			return tooLong
+		}
+		refusal.Suggestions[i].Call = bound.Call
+	}
+	return err
 }
 
 // severalNamesError refuses a line that names several databases for a command that takes one. It offers the command for each of them.

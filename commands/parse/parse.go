@@ -45,7 +45,7 @@ func (c CommandSet) parseSentence(line string) (command.BoundCall, error) {
 		if err == nil && len(matches) > 0 && matches[0].IsChange {
 			bound, err := c.interpretMatches(words, matches)
 			if err != nil || bound.Change == nil {
-				return bound, err
+				return bound, addReasonToSuggestions(err, reason)
 			}
 			return withReason(bound, reason)
 		}

@@ -128,7 +128,7 @@ func (c CommandSet) bindTypedStatement(typed typedSQL) (command.BoundCall, error
 	bound, err := c.bindStatement(typed)
 	switch {
 	case err != nil:
-		return bound, err
+		return bound, addReasonToSuggestions(err, decodeSlackText([]rune(typed.reason)))
 	case bound.Change != nil:
 		return withReason(bound, decodeSlackText([]rune(typed.reason)))
 	case typed.isCorrected:
