@@ -17,6 +17,14 @@ func (p *peopleLookup) listMembers(ctx context.Context, groups []string, exclude
 	return active
 }
 
+// listAdmittedMembers is listMembers without those whom Slack has recently called guests, bots or external people.
+func (p *peopleLookup) listAdmittedMembers(ctx context.Context, groups []string) []string {
+	return ops.Filter(p.listMembers(ctx, groups), func(user string) bool {
+		last := p.personCache.lastEntry(ops.PersonID{Team: p.team(), User: user})
+		return !last.isRecent() || last.value.AccountKind == ops.FullMember
+	})
+}
+
 // splitMembers counts people as active unless Slack has recently said that they are deactivated.
 func (p *peopleLookup) splitMembers(
 	ctx context.Context, groups []string, excluded ...string,

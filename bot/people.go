@@ -62,6 +62,7 @@ func (p *peopleLookup) identifyAsker(ctx context.Context, id ops.PersonID) (_ co
 		other, isRecent := p.personCache.getOrFetch(ctx, ops.PersonID{Team: team, User: user})
 		return isRecent && other.AccountKind == ops.DeactivatedAccount
 	}
+	asker.ListMembers = func(groups []string) []string { return p.listAdmittedMembers(ctx, groups) }
 	return asker, policy.AdmitPerson(person, team)
 }
 

@@ -72,7 +72,7 @@ type authorisedCall struct {
 // did-you-mean would tell others which commands and databases exist.
 func (i *interaction) authoriseQuestion(call command.BoundCall, parseErr error) (authorisedCall, error) {
 	identify := i.bot.people.identifyAsker
-	if i.exportsTables || queries.IsExport(call.Call) {
+	if i.exportsTables || queries.IsExport(call.Call) || requests.IsAuditExport(call.Call) {
 		identify = i.bot.people.identifyExporter
 	}
 

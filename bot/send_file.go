@@ -16,7 +16,7 @@ func (i *interaction) sendFileToAsker(ctx context.Context, file command.File) er
 	attachment := chat.Attachment{Name: file.Name, Title: file.Title, Stream: file.Content, StreamSize: file.Size}
 	err := i.bot.Messenger.AttachFiles(ctx, chat.MessageLocation{Channel: i.who.User}, attachment)
 	if err != nil {
-		return explainUploadError(err, "In a terminal, you can run dbbot ask --csv with the same query.")
+		return explainUploadError(err, file.Alternative)
 	}
 	return nil
 }

@@ -199,7 +199,6 @@ func TestUnclearSentencesGetValidSuggestions(t *testing.T) {
 		"make a backup of orders":              "backup now orders",
 		"cancel that":                          "activity",
 		"approve 12":                           "requests",
-		"give me access to production":         "help",
 		"clone production to staging":          "backup list orders",
 		"restart the database":                 "check",
 		"snooze orders 1h":                     "watch",
@@ -329,10 +328,9 @@ func TestComplaintAboutPasswordsOrExportsGetsStatus(t *testing.T) {
 
 	c := AllCommands(Tools{Targets: ShopTargets})
 	for line, want := range map[string]string{
-		"what is the password":         "does not show or change URLs and passwords",
-		"give me access to production": "does not show or change URLs and passwords",
-		"restart the database":         "cannot restart",
-		"prisma migrate reset":         "no command that empties",
+		"what is the database password": "does not show or change URLs and passwords",
+		"restart the database":          "cannot restart",
+		"prisma migrate reset":          "no command that empties",
 	} {
 		if _, err := c.ParseLine(line); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %q", line, err, want)

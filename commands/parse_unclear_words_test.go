@@ -27,8 +27,6 @@ func TestUnclearSentenceGetsNoGuessAndNoArgumentError(t *testing.T) {
 		"take a snapshot before I do something stupid",
 		"go back to how it was an hour ago",
 		"write a poem about the website",
-		"make @ben a lead",
-		"make <@U0BEN|ben> a lead",
 		"my boss is waiting for me",
 		"frobnicate",
 	} {

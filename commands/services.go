@@ -59,6 +59,7 @@ type Services struct {
 	Requests      requests.RequestReader
 	Audit         requests.AuditReader
 	AuditRecorder queries.AuditRecorder
+	AuditExporter requests.AuditExporter
 	Alarms        command.AlarmReader
 	Failures      problems.FailureReader
 	Trends        databases.TrendReader

@@ -90,6 +90,7 @@ func newRequestTools(s Services) requests.Tools {
 		Policy:      s.Policy,
 		Requests:    s.Requests,
 		Audit:       s.Audit,
+		Exporter:    s.AuditExporter,
 		AgentTokens: s.AgentTokens,
 		AgentURL:    s.AgentURL,
 	}

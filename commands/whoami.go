@@ -13,13 +13,29 @@ import (
 )
 
 func whoamiCommand(t Tools) command.Command {
-	return command.DatabasesQuestion(command.WhoamiInfo, func(_ context.Context, asker command.Asker, _ []ops.Target) (answer.View, error) {
-		view := t.identityView(asker, t.Targets)
-		for _, finding := range t.Policy.FindUnclearEnvironments(t.Targets) {
-			view = view.WithNotes(answer.Textf("dbbot's %s. %v", finding.Summary, finding.Fix))
-		}
-		return view.WithNotes(t.operatorNotes(asker)...), nil
+	return command.QuestionCommand(command.Question[command.Values]{
+		CommandInfo: command.WhoamiInfo,
+		Parse: func(v command.Values) (command.Values, []ops.Target, error) {
+			return v, nil, nil // people who cannot read a database must learn whom to ask
+		},
+		Answer: t.answerWhoami,
 	})
+}
+
+func (t Tools) answerWhoami(
+	_ context.Context, asker command.Asker, v command.Values, _ []ops.Target,
+) (view answer.View, _ error) {
+	topic := strings.ToLower(v.Word(command.TeamWord + "|" + command.ManageWord))
+	if topic == "" || len(v.Databases()) == 0 {
+		view = t.identityView(asker, v.Databases())
+	} else {
+		view = t.accessView(asker, v.Databases(), topic == command.ManageWord)
+	}
+
+	for _, finding := range t.Policy.FindUnclearEnvironments(t.Targets) {
+		view = view.WithNotes(answer.Textf("dbbot's %s. %v", finding.Summary, finding.Fix))
+	}
+	return view.WithNotes(t.operatorNotes(asker)...), nil
 }
 
 func (t Tools) identityView(asker command.Asker, databases []ops.Target) answer.View {

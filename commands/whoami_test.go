@@ -8,6 +8,7 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/query"
 )
@@ -45,4 +46,30 @@ func TestWhoamiAtTerminalShowsNoSlackAccount(t *testing.T) {
 	operator := Ana
 	operator.AtTerminal = true
 	ExpectGolden(t, "whoami_terminal.golden", commands.IdentityView(operator, ShopTargets).FormatText()+"\n")
+}
+
+func TestWhoamiShowsWhoHasAccessAndHowToChangeThat(t *testing.T) {
+	tools := Tools{Targets: ShopTargets}
+	tools.Policy.Groups = map[string]policy.Group{
+		"leads":     {Users: []string{"U0LEE", "U0LEFT"}},
+		"engineers": {Usergroups: []string{"S0ENGINEER"}},
+	}
+	byLeads := &policy.RequiredApprovals{By: []string{"leads"}, Count: 1}
+	tools.Policy.Entries = []policy.Entry{{
+		Environments: []string{"production"},
+		Rules: map[ops.Risk]policy.Rule{
+			ops.RiskRead:   {Allow: []string{policy.Everyone}},
+			ops.RiskChange: {Allow: []string{"engineers"}, Approve: byLeads},
+		},
+	}}
+	asker := Ana
+	asker.ListMembers = func(groups []string) []string {
+		return map[string][]string{"leads": {"U0LEE"}, "engineers": {"U0ANA", "U0BEN"}}[groups[0]]
+	}
+
+	ExpectGolden(t, "whoami_team.golden", Ask(t, tools, asker, "whoami team").FormatText()+"\n")
+
+	hostvar.SetInUse(true)
+	defer hostvar.SetInUse(false)
+	ExpectGolden(t, "whoami_manage.golden", Ask(t, tools, asker, "whoami orders manage").FormatText()+"\n")
 }

@@ -66,7 +66,7 @@ func TestAdviceNamesVariableOnlyIfVariablesConfigureDbbot(t *testing.T) {
 		{"ask backup list reports", "in dbbot.yml", hostvar.Backups},
 		{"ask migrate plan shop", "in dbbot.yml", hostvar.Repository},
 		{"ask deploy list", "dbbot init --vercel", hostvar.Vercel},
-		{"ask export the orders", "", hostvar.Export},
+		{"ask whoami manage", "in dbbot.yml", hostvar.Leads},
 	} {
 		for _, leads := range []string{"", "lee"} {
 			vars[hostvar.Leads] = leads

@@ -10,6 +10,9 @@ import (
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 )
 
+// ByteOrderMark tells spreadsheets that a file is in UTF-8. Excel otherwise shows wrong letters.
+const ByteOrderMark = "\uFEFF"
+
 // CSVEncoder writes lines with the quotes of RFC 4180, in which no cell is a formula. As in PostgreSQL's own CSV, nil
 // is an empty cell, and an empty text has quotes. The package encoding/csv cannot tell them apart.
 type CSVEncoder struct {

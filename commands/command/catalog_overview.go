@@ -62,9 +62,24 @@ var StatusInfo = declare(CommandInfo{
 	},
 })
 
+// These words turn WhoamiInfo from the asker to all people.
+const (
+	TeamWord   = "team"
+	ManageWord = "manage"
+)
+
 var WhoamiInfo = declare(CommandInfo{
 	Path: "whoami", Chapter: "Who did what", Risk: ops.RiskRead, HelpParent: HelpInfo.Path,
-	Summary: "your account, your groups, and what you can do on each database",
+	Summary: "what you can do on each database, or who else can",
 	Example: "whoami",
-	Aliases: []string{"who am i", "permissions", "my rights"},
+	Aliases: []string{"who am i", "permissions", "my rights", "my access"},
+	Args: []Arg{
+		{Name: "database", Kind: DatabasesArg, Optional: true, Hint: "only this database"},
+		{
+			Name:     TeamWord + "|" + ManageWord,
+			Kind:     WordArg,
+			Optional: true,
+			Hint:     "team shows who can read, request and approve, and manage shows how to change that",
+		},
+	},
 })

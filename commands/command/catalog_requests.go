@@ -31,13 +31,22 @@ var auditPeriodArg = Arg{
 	Hint:     "only events of this time: yesterday, since monday, 30d or this month",
 }
 
+// ExportWord takes the place of a person or a request in AuditInfo, and asks for the log as a file.
+const ExportWord = "export"
+
 var AuditInfo = declare(CommandInfo{
 	Path: "audit", Chapter: "Who did what", Risk: ops.RiskRead,
 	Summary: "who did what, and who was refused",
 	Example: "audit shop",
+	Aliases: []string{"audit log", "audit trail", "audit history", "who did what"},
 	Args: []Arg{
 		{Name: "database", Kind: DatabaseArg, Optional: true, Hint: "only events on this database"},
-		{Name: "person|request", Kind: WordArg, Optional: true, Hint: "only events of this person or request"},
+		{
+			Name:     "person|request",
+			Kind:     WordArg,
+			Optional: true,
+			Hint:     "only events of this person or request. The word export sends you the log as a file",
+		},
 		auditPeriodArg,
 	},
 })

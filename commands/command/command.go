@@ -117,6 +117,8 @@ type Asker struct {
 	CheckPermission func(risk ops.Risk, target ops.Target) (allowed bool, explanation string)
 	// IsDeactivated reports whether Slack says that a member has left. It is nil at a terminal.
 	IsDeactivated func(user string) bool
+	// ListMembers returns the ids of the people in the policy's groups who can use dbbot. It is nil at a terminal.
+	ListMembers func(groups []string) []string
 	// SendFile gives a file to this person alone. It is nil if the asker cannot receive files, like a coding agent.
 	SendFile func(ctx context.Context, file File) error
 }
@@ -127,6 +129,8 @@ type File struct {
 	Title   string
 	Content io.Reader
 	Size    int // in bytes
+
+	Alternative string // says how to get the data if Slack refuses the file
 }
 
 // Question is a command that only reads. dbbot answers at once, and only to the person who asked.

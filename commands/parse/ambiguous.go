@@ -41,3 +41,23 @@ func (c CommandSet) ambiguousWordsError(words []Word, candidates []phraseMatch) 
 	err.Hint = fmt.Sprintf("Did you mean /db %s?", strings.Join(lines, ", or /db "))
 	return err
 }
+
+// explainPhrase gives the advice of the best match. One word is too little evidence for advice, unless only names and
+// numbers follow it, as in "approve 12". Otherwise the error offers the nearest commands.
+func (c CommandSet) explainPhrase(words []Word, best phraseMatch) error {
+	isArgument := func(w Word) bool { return c.isName(w) || isTechnicalWord(w) || strings.HasPrefix(w.Text, "#") }
+	hasOnlyArguments := len(words) > 1 && len(ops.Filter(best.RemainingWords, isArgument)) == len(words)-1
+	if len(best.stems) > 1 || hasOnlyArguments {
+		return &ops.Error{
+			Message:     best.explanation,
+			Hint:        "See /db " + best.Path + ".",
+			Suggestions: command.CallSuggestions(c.filterCompleteCalls([]ops.CommandCall{{Path: best.Path}})...),
+		}
+	}
+
+	calls := best.nearest
+	if calls == nil {
+		calls = []ops.CommandCall{{Path: best.Path}}
+	}
+	return c.didYouMeanError("dbbot has no command “"+FormatTypedWords(words)+"”.", calls...)
+}

@@ -140,12 +140,16 @@ func (c CommandSet) listNamedDatabases(words []Word) []ops.Target {
 }
 
 // featureWords name things that dbbot cannot do, and says so. Applications have features of the same names.
-var featureWords = strings.Fields("access clone copy credentials csv export password pause reset upgrade url")
+var featureWords = strings.Fields("clone copy credentials csv export password pause reset upgrade url")
+
+func (p phrase) namesFeature() bool {
+	return p.explanation != "" && ops.ContainsAny(strings.Fields(p.text), featureWords)
+}
 
 // complainsAboutFeature reports whether the best match is one of featureWords in a sentence about a failure: "password reset
 // is broken". Such a sentence is about the application, and does not ask dbbot for a password.
 func complainsAboutFeature(words []Word, matches []phraseMatch) bool {
-	if len(matches) == 0 || !slices.Contains(featureWords, matches[0].text) {
+	if len(matches) == 0 || !matches[0].namesFeature() {
 		return false
 	}
 	describesOutage := func(m phraseMatch) bool { return m.Path == command.StatusInfo.Path && !m.isPath && m.typoCount == 0 }

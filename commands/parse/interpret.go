@@ -109,11 +109,7 @@ func (c CommandSet) chooseCommand(words []Word, allMatches []phraseMatch) (comma
 		return command.BoundCall{}, c.unclearWordsError(words)
 	}
 	if best.explanation != "" {
-		return command.BoundCall{}, &ops.Error{
-			Message:     best.explanation,
-			Hint:        "See /db " + best.Path + ".",
-			Suggestions: command.CallSuggestions(c.filterCompleteCalls([]ops.CommandCall{{Path: best.Path}})...),
-		}
+		return command.BoundCall{}, c.explainPhrase(words, best)
 	}
 	if candidates := c.bestMatches(matches); len(candidates) > 1 || best.IsChange {
 		return command.BoundCall{}, c.ambiguousWordsError(words, candidates)

@@ -22,13 +22,24 @@ func (p Period) FormatDay() string {
 	return p.Start.Format("Monday 2 January 2006") + " (" + p.Start.Location().String() + ")"
 }
 
-// sincePrefix extends a day until now: since-yesterday.
-const sincePrefix = "since-"
+// Describe names the period of an export.
+func (p Period) Describe() string {
+	switch {
+	case p.IsDay():
+		return "only " + p.FormatDay()
+	case p.Start.IsZero():
+		return "all of it"
+	}
+	return "since " + p.Start.UTC().Format("2006-01-02 15:04:05 UTC")
+}
+
+// SincePrefix extends a day until now: since-yesterday.
+const SincePrefix = "since-"
 
 // ReadPeriod reads the value of a command.PeriodArg. The name of a day or a date means that day, and all other periods
 // end now. Days, weeks, months and years begin at midnight in the time zone of now, and weeks on Monday.
 func ReadPeriod(text string, now time.Time) (_ Period, ok bool) {
-	text, lastsUntilNow := strings.CutPrefix(strings.ToLower(text), sincePrefix)
+	text, lastsUntilNow := strings.CutPrefix(strings.ToLower(text), SincePrefix)
 	if start, isNamed := findStartOfNamedPeriod(text, now); isNamed {
 		return Period{Start: start}, true
 	}
@@ -80,10 +91,10 @@ func joinOpenPeriod(first, second string) string {
 	case namesOneDay:
 		return second
 	case slices.Contains([]string{"after", "between", "from", "since"}, first) && isDay(second):
-		return sincePrefix + second
+		return SincePrefix + second
 	case isDay(first) && slices.Contains(rangeWords, second):
-		return sincePrefix + first
-	case strings.HasPrefix(first, sincePrefix) && IsPeriod(first):
+		return SincePrefix + first
+	case strings.HasPrefix(first, SincePrefix) && IsPeriod(first):
 		if slices.Contains(rangeWords, second) || second == "now" || isDay(second) {
 			return first
 		}

@@ -8,7 +8,6 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 )
 
@@ -24,9 +23,8 @@ func (c *CommandSet) buildPhraseTable() {
 	}
 	for _, s := range commandPhrases {
 		index := c.indexOf(s.Path)
-		explanation := s.Explanation + hostvar.Choose(s.HostAdvice, "")
 		for _, text := range s.Phrases {
-			c.addPhrase(phrase{text: text, explanation: explanation, commandIndex: index})
+			c.addPhrase(phrase{text: text, explanation: s.Explanation, nearest: s.Nearest, commandIndex: index})
 		}
 	}
 }

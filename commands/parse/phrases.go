@@ -2,15 +2,15 @@ package parse
 
 import (
 	"github.com/dbbot/dbbot/commands/command"
-	"github.com/dbbot/dbbot/ops/hostvar"
+	"github.com/dbbot/dbbot/ops"
 )
 
 // commandPhrase has phrases that lead to the same command.
 type commandPhrase struct {
 	Path        string // the command that is meant, or that helps
-	Explanation string // shown first if dbbot cannot do what the phrase asks for
-	HostAdvice  string // follows the explanation if variables configure dbbot
+	Explanation string // shown first if dbbot cannot do what the phrase asks for; see explainPhrase
 	Phrases     []string
+	Nearest     []ops.CommandCall // offered instead of the explanation; by default the command of Path
 }
 
 // commandPhrases is what people say for a command besides its path and Aliases: problems, messages of PostgreSQL and its drivers,
@@ -76,7 +76,7 @@ var commandPhrases = []commandPhrase{
 	}},
 	{Path: command.WatchInfo.Path, Phrases: []string{"on call", "oncall", "who to call", "pager"}},
 	{Path: command.HealthInfo.Path, Phrases: []string{"health check", "healthcheck"}},
-	{Path: command.WhoamiInfo.Path, Phrases: []string{"allowed to do", "am i allowed", "who can approve"}},
+	{Path: command.WhoamiInfo.Path, Phrases: []string{"allowed to do", "am i allowed"}},
 	{Path: command.ActivityInfo.Path, Phrases: []string{
 		"database doing", "runaway query", "canceling user request", "oom", "oom killed", "53200",
 	}},
@@ -139,15 +139,19 @@ var commandPhrases = []commandPhrase{
 		"cancel backup", "stop backup", "cancel migration", "stop migration", "cancel restore", "stop restore", "cancel request",
 	}},
 	{Path: command.RequestsInfo.Path, Explanation: "To approve or reject a request, press the button on its card.", Phrases: []string{
-		"approve", "reject", "deny", "lgtm",
+		"approve", "reject", "deny", "lgtm", "approve request", "reject request",
 	}},
 	{Path: command.WatchInfo.Path, Explanation: "To acknowledge or snooze an alarm, press the button below it.", Phrases: []string{
-		"ack", "acknowledge", "snooze", "mute", "silence",
+		"ack", "acknowledge", "snooze", "mute", "silence", "ack alarm", "acknowledge alarm", "snooze alarm",
+		"mute alarm", "silence alarm", "ack alert", "snooze alert", "mute alert", "silence alert",
 	}},
 	{
 		Path:        command.HelpInfo.Path,
 		Explanation: "dbbot does not show or change URLs and passwords. Do that at your provider. You can request changes of data here.",
-		Phrases:     []string{"access", "credentials", "database_url", "password", "url"},
+		Phrases: []string{
+			"credentials", "database_url", "password", "url", "database credentials", "database password", "db password",
+			"database url", "db url", "connection string",
+		},
 	},
 	{
 		Path: command.EnvInfo.Path,
@@ -164,16 +168,27 @@ var commandPhrases = []commandPhrase{
 		Path: command.BackupListInfo.Path,
 		Explanation: "For a CSV file, type /db query and a SELECT, and press Send as CSV. " +
 			"The policy must allow exports. For a copy, dbbot can restore a backup into a new database.",
-		HostAdvice: " To allow exports, set " + hostvar.Export + " to " + hostvar.On + " at dbbot's host.",
-		Phrases:    []string{"clone", "copy", "export", "csv"},
+		Nearest: []ops.CommandCall{
+			command.HelpInfo.Call(command.QueryInfo.Path),
+			{Path: command.AuditInfo.Path, Args: ops.Args{"person|request": command.ExportWord}},
+			command.BackupListInfo.Call(),
+		},
+		Phrases: []string{
+			"clone", "copy", "export", "csv", "as csv", "copy csv", "export csv", "export rows", "export table",
+			"export data", "copy database", "clone database",
+		},
 	},
 	{Path: command.MigratePlanInfo.Path, Explanation: "dbbot has no command that empties or fills a database. Use a migration.", Phrases: []string{
-		"reset", "seed", "wipe", "prisma migrate reset", "supabase db reset", "migrate -database drop",
+		"reset", "seed", "wipe", "reset database", "seed database", "wipe database",
+		"prisma migrate reset", "supabase db reset", "migrate -database drop",
 	}},
 	{
 		Path:        command.CheckInfo.Path,
 		Explanation: "dbbot cannot restart, resize or upgrade a server. Do that at its provider. The checklist shows what needs it.",
-		Phrases:     []string{"pause", "reboot", "resize", "restart", "scale", "upgrade"},
+		Phrases: []string{
+			"pause", "reboot", "resize", "restart", "scale", "upgrade", "restart database", "restart postgres",
+			"restart server", "resize database", "upgrade database", "upgrade postgres",
+		},
 	},
 	{
 		Path:        command.MigrateStatusInfo.Path,

@@ -104,7 +104,8 @@ type phrase struct {
 	stems        []string
 	isPath       bool   // the phrase is the path of the command
 	explanation  string // says that dbbot does no such thing; empty if the command does
-	commandIndex int    // in Set.commands; -1 if this catalogue does not have the command
+	nearest      []ops.CommandCall
+	commandIndex int // in Set.commands; -1 if this catalogue does not have the command
 }
 
 func (c CommandSet) isEnvironment(w Word) bool {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
@@ -14,7 +15,8 @@ import (
 type wholeSentence struct {
 	pattern *lazyregexp.Regexp // for the result of formatSentence
 	path    string
-	flag    string // an argument that the question gets; may be empty
+	flag    string   // an argument that the question gets; may be empty
+	lacks   []string // the sentence has none of these words, which mean something else
 }
 
 const (
@@ -56,7 +58,9 @@ var wholeSentences = []wholeSentence{
 // interpretWholeSentence returns false if the words are none of wholeSentences.
 func (c CommandSet) interpretWholeSentence(words []Word) (_ command.BoundCall, isKnown bool, _ error) {
 	text := c.formatSentence(words)
-	sentence, isKnown := ops.Find(wholeSentences, func(s wholeSentence) bool { return s.pattern.MatchString(text) })
+	sentence, isKnown := ops.Find(slices.Concat(wholeSentences, peopleSentences), func(s wholeSentence) bool {
+		return s.pattern.MatchString(text) && !ops.ContainsAny(strings.Fields(text), s.lacks)
+	})
 	if !isKnown || c.indexOf(sentence.path) < 0 {
 		return command.BoundCall{}, false, nil
 	}
@@ -65,11 +69,15 @@ func (c CommandSet) interpretWholeSentence(words []Word) (_ command.BoundCall, i
 	args := c.recognizableArgs(question, words)
 	environment, isNamed := ops.Find(words, c.namesEnvironment)
 	isAmbiguous := len(c.databasesInEnvironment(environment)) > 1
-	if isNamed && !(isAmbiguous && sentence.path == command.RequestsInfo.Path) { // that list can have all databases
+	answersForAll := slices.Contains(
+		[]string{command.RequestsInfo.Path, command.WhoamiInfo.Path, command.AuditInfo.Path}, sentence.path)
+	if isNamed && !(isAmbiguous && answersForAll) {
 		args = append(args, environment)
 	}
 	if sentence.flag != "" {
 		args = append(args, Word{Text: sentence.flag})
+	} else if sentence.path == command.AuditInfo.Path {
+		args = append(args, ops.Filter(words, func(w Word) bool { return answer.UserIDPattern.MatchString(w.Text) })...)
 	}
 	bound, err := c.bindWords(question, args)
 	return withInterpretation(bound), true, err

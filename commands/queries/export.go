@@ -152,5 +152,7 @@ func describeFile(file *exportFile, asker command.Asker, title string, target op
 		Name:    answer.FileNameFromTitle(target.Database+" "+time.Now().UTC().Format("2006-01-02 150405")) + ".csv",
 		Title:   title + " · " + answer.FormatTarget(target),
 		Content: content, Size: size,
+
+		Alternative: "In a terminal, you can run dbbot ask --csv with the same query.",
 	}
 }

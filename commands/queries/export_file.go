@@ -13,9 +13,6 @@ import (
 	"github.com/dbbot/dbbot/ops/query"
 )
 
-// byteOrderMark tells spreadsheets that a file is in UTF-8. Excel otherwise shows wrong letters.
-const byteOrderMark = "\uFEFF"
-
 // exportFile collects an export on disk until it is complete, so that nobody gets a part of it. The file has no name,
 // so the system deletes it even if dbbot is killed.
 type exportFile struct {
@@ -57,7 +54,7 @@ func (e *exportFile) WriteRow(values [][]byte) error {
 
 func (e *exportFile) writeLine() error {
 	e.size += len(e.line)
-	if e.size+len(byteOrderMark) > query.MaxExportBytes {
+	if e.size+len(answer.ByteOrderMark) > query.MaxExportBytes {
 		return query.ErrExportTooLarge
 	}
 
@@ -87,7 +84,7 @@ func (e *exportFile) openForSpreadsheets() (content io.Reader, size int) {
 	if !e.hasNonASCII {
 		return content, size
 	}
-	return io.MultiReader(strings.NewReader(byteOrderMark), content), size + len(byteOrderMark)
+	return io.MultiReader(strings.NewReader(answer.ByteOrderMark), content), size + len(answer.ByteOrderMark)
 }
 
 func temporaryFileError(cause error) error {

@@ -20,6 +20,8 @@ const maxAuditEntries = 15
 
 // auditArgs are the conditions for an entry. Empty fields do not count.
 type auditArgs struct {
+	call ops.CommandCall
+
 	database  string
 	userID    string
 	requestID int64
@@ -27,7 +29,9 @@ type auditArgs struct {
 	typedPeriod string
 	period      parse.Period // set for each answer, because Refresh may come much later
 
-	wantsTerminalCommand bool // the person typed "audit export" or "audit verify"
+	titles map[int64]string // of the listed requests; set for each answer
+
+	action string // "export", "verify" or nothing
 }
 
 func AuditTrailCommand(t Tools) command.Command {
@@ -35,6 +39,7 @@ func AuditTrailCommand(t Tools) command.Command {
 		CommandInfo: command.AuditInfo,
 		Parse: func(v command.Values) (auditArgs, []ops.Target, error) {
 			args := auditArgs{database: v.Word("database"), typedPeriod: v.Word("period")}
+			args.call = ops.CommandCall{Path: command.AuditInfo.Path, Args: v.Args}
 			targets := t.Targets
 			if args.database != "" {
 				targets = v.Databases()
@@ -45,37 +50,42 @@ func AuditTrailCommand(t Tools) command.Command {
 			if t.Audit == nil {
 				return answer.View{}, errNoAudit
 			}
-			if args.wantsTerminalCommand {
+
+			args.period, _ = parse.ReadPeriod(args.typedPeriod, time.Now().In(parse.FindTimeZone(asker.Person)))
+			switch {
+			case args.action == command.ExportWord && asker.SendFile != nil:
+				return t.sendAuditLog(ctx, asker, args.period)
+			case args.action != "":
 				return terminalCommandsView(), nil
 			}
 
-			args.period, _ = parse.ReadPeriod(args.typedPeriod, time.Now().In(parse.FindTimeZone(asker.Person)))
-			entries, err := t.Audit.ListAuditEntries(ctx, args.filter(asker, targets))
+			entries, err := t.listEntries(ctx, args, args.filter(asker, targets))
+			args.titles = t.readRequestTitles(ctx, entries)
 			return args.view(asker, entries), err
 		},
 	})
 }
 
-// terminalCommandsView names the commands that only a terminal has, because they read the entries of all databases.
+// terminalCommandsView is for "audit verify", and for those who cannot receive a file.
 func terminalCommandsView() answer.View {
-	view := answer.NewShort(ops.NoSeverity, "The audit log is exported and verified in a terminal")
-	view.AddParagraph(ops.NoSeverity, describeExport(),
-		answer.Textf("%v checks that no entry was changed or removed.", answer.LiteralSpan("dbbot audit verify")))
-	view.Buttons = []answer.Button{{Name: "Show approvals", Call: command.AuditApprovalsInfo.Call()}}
+	view := answer.NewShort(ops.NoSeverity, "The audit log is verified in a terminal")
+	view.AddParagraph(ops.NoSeverity,
+		answer.Textf("%v checks that no entry was changed or removed.", answer.LiteralSpan("dbbot audit verify")),
+		answer.Textf("%v prints the signed log.", answer.LiteralSpan("dbbot audit export")),
+		describeExport())
 	return *view
 }
 
 func describeExport() answer.Text {
-	return answer.Textf("To export the whole log, dbbot's operator runs %v on dbbot's machine.",
-		answer.LiteralSpan("dbbot audit export > audit.jsonl"))
+	return answer.Textf("In Slack, %v sends you the whole log as a file.", answer.LiteralSpan("/db audit export"))
 }
 
 var errNoAudit = &ops.Error{Message: "There is no audit log, because the configuration does not allow changes.", Hint: command.ChangesSetupHint}
 
 // parsePersonOrRequest accepts "<@U0LEE|lee>", "U0LEE", "42" and "#42".
 func (a *auditArgs) parsePersonOrRequest(word string) error {
-	a.wantsTerminalCommand = strings.EqualFold(word, "export") || strings.EqualFold(word, "verify")
-	if word == "" || a.wantsTerminalCommand {
+	if word == "" || strings.EqualFold(word, command.ExportWord) || strings.EqualFold(word, "verify") {
+		a.action = strings.ToLower(word)
 		return nil
 	}
 	if id := answer.UserIDPattern.FindStringSubmatch(word); id != nil {
@@ -116,7 +126,7 @@ func (a auditArgs) view(asker command.Asker, filteredEntries []audit.Entry) answ
 	view := answer.View{Title: "Audit", Lead: a.summarizeFilter(len(filteredEntries)), Buttons: answer.RefreshAndShareButtons()}
 	var previous audit.Entry
 	for _, e := range filteredEntries {
-		section := entrySection(e, asker)
+		section := a.entrySection(e, asker)
 		if a.requestID != 0 {
 			section.Lines = append(section.Lines, describeDetailsUnlikePrevious(e, previous))
 			previous = e
@@ -124,9 +134,7 @@ func (a auditArgs) view(asker command.Asker, filteredEntries []audit.Entry) answ
 		view.AddSection(section)
 	}
 	if len(filteredEntries) == maxAuditEntries {
-		view.Notes = append(view.Notes, answer.Text{
-			{Text: fmt.Sprintf("Only the newest %d are shown. ", maxAuditEntries)}, answer.LiteralSpan("dbbot audit export"), {Text: " exports all."},
-		})
+		view.Notes = []answer.Text{answer.Textf("Only the newest %d are shown. %v", maxAuditEntries, describeExport())}
 	}
 	view.Notes = append(view.Notes, answer.Text{{Kind: answer.Literal, Text: "dbbot audit verify"}, {Text: " checks that no entry was changed or removed."}})
 	view.Short = a.short(asker, filteredEntries)
@@ -146,25 +154,24 @@ func (a auditArgs) short(asker command.Asker, entries []audit.Entry) *answer.Vie
 		notable = entries
 	}
 
-	short.Title = "Latest event: " + describeEventBriefly(notable[0], asker)
+	short.Title = "Latest event: " + a.describeEventBriefly(notable[0])
 	short.Notes = []answer.Text{a.summarizeFilter(len(entries))}
-	addNewestEntries(short, notable, asker)
+	a.addNewestEntries(short, notable, asker)
 	return short
 }
 
 // describeEventBriefly returns "terminate on orders, succeeded".
-func describeEventBriefly(e audit.Entry, asker command.Asker) string {
-	event := answer.TitleInSentence(entrySection(e, asker).Title)
-	path := answer.ShortName(ops.RenameCommand(e.Command))
-	return answer.JoinNonEmpty(", ", answer.JoinNonEmpty(" on ", path, answer.ShortName(e.Database)), event)
+func (a auditArgs) describeEventBriefly(e audit.Entry) string {
+	subject := cmp.Or(a.titles[e.RequestID], answer.ShortName(ops.RenameCommand(e.Command)))
+	return answer.JoinNonEmpty(", ", answer.JoinNonEmpty(" on ", subject, answer.ShortName(e.Database)), nameEvent(e))
 }
 
 // maxShortEntries is how many entries a short answer shows.
 const maxShortEntries = 6
 
-func addNewestEntries(short *answer.View, entries []audit.Entry, asker command.Asker) {
+func (a auditArgs) addNewestEntries(short *answer.View, entries []audit.Entry, asker command.Asker) {
 	for _, e := range entries[:min(len(entries), maxShortEntries)] {
-		section := entrySection(e, asker)
+		section := a.entrySection(e, asker)
 		heading := answer.Textf("%v · %v", answer.StrongSpan(section.Title), section.Summary)
 		short.AddParagraph(section.Severity, append([]answer.Text{heading}, section.Lines...)...)
 	}
@@ -232,20 +239,20 @@ var eventLabels = map[string]struct {
 // maxDetailRunes shortens long lists of tables or migrations. An export has them in full.
 const maxDetailRunes = 700
 
-func entrySection(e audit.Entry, asker command.Asker) answer.Section {
-	title := cmp.Or(eventLabels[e.Event].label, e.Event)
-	if e.Event == string(approval.EventFinished) && e.ToState != "" {
-		title = e.ToState
+// nameEvent returns the words that people read for an event.
+func nameEvent(e audit.Entry) string {
+	switch {
+	case e.Outcome == audit.OutcomeApprovedWithSeries:
+		return "requested, approved with the series"
+	case e.ToState == string(approval.Approved) && e.FromState == "": // older versions have called this an approval
+		return "requested, no approval needed"
+	case e.Event == string(approval.EventFinished) && e.ToState != "":
+		return e.ToState
 	}
-	// Older versions have named such an entry approval.EventApproved, although nobody approved.
-	isApproved := e.ToState == string(approval.Approved) && e.FromState != e.ToState
-	if isApproved && e.FromState == "" {
-		title = "requested, no approval needed"
-	}
-	if e.Outcome == audit.OutcomeApprovedWithSeries {
-		title = "requested, approved with the series"
-	}
+	return cmp.Or(eventLabels[e.Event].label, e.Event)
+}
 
+func (a auditArgs) entrySection(e audit.Entry, asker command.Asker) answer.Section {
 	var command answer.Text
 	if e.Command != "" {
 		command = answer.Text{answer.LiteralSpan(ops.RenameCommand(e.Command))}
@@ -258,6 +265,7 @@ func entrySection(e audit.Entry, asker command.Asker) answer.Section {
 
 	// The title already shows the new state, and whether an approval was needed.
 	outcome := ""
+	isApproved := e.ToState == string(approval.Approved) && e.FromState != e.ToState
 	if e.Outcome != e.ToState && !isApproved {
 		outcome = e.Outcome
 	}
@@ -272,11 +280,13 @@ func entrySection(e audit.Entry, asker command.Asker) answer.Section {
 		actor = entryActor(e, asker)
 	}
 	if e.RequestID != 0 {
-		request = answer.PlainText(approval.RequestID(e.RequestID).String())
+		number := approval.RequestID(e.RequestID).String()
+		request = answer.PlainText(answer.JoinNonEmpty(" · ", number, a.titles[e.RequestID]))
 	}
 
 	return answer.Section{
-		ID: "audit_entry", Title: answer.Capitalize(title),
+		ID:       "audit_entry",
+		Title:    answer.Capitalize(nameEvent(e)),
 		Severity: entrySeverity(e),
 		Summary: answer.JoinTexts(" · ",
 			actor,

@@ -24,7 +24,8 @@ func ApprovalsCommand(t Tools) command.Command {
 	return command.QuestionCommand(command.Question[auditArgs]{
 		CommandInfo: command.AuditApprovalsInfo,
 		Parse: func(v command.Values) (auditArgs, []ops.Target, error) {
-			return auditArgs{typedPeriod: v.Word("period")}, v.Databases(), nil
+			call := ops.CommandCall{Path: command.AuditApprovalsInfo.Path, Args: v.Args}
+			return auditArgs{call: call, typedPeriod: v.Word("period")}, v.Databases(), nil
 		},
 		Answer: t.listApprovals,
 	})
@@ -51,7 +52,8 @@ func (t Tools) listApprovals(
 		periodText = "on " + period.FormatDay()
 	}
 
-	entries, err := t.Audit.ListAuditEntries(ctx, audit.Filter{
+	args.period = period
+	entries, err := t.listEntries(ctx, args, audit.Filter{
 		Databases: parse.DatabaseNames(targets),
 		Events:    approvalEvents,
 		FromState: string(approval.Pending), // other requests needed no approval
@@ -62,10 +64,11 @@ func (t Tools) listApprovals(
 	if err != nil {
 		return answer.View{}, err
 	}
-	return approvalsView(asker, entries, periodText), nil
+	args.titles = t.readRequestTitles(ctx, entries)
+	return args.approvalsView(asker, entries, periodText), nil
 }
 
-func approvalsView(asker command.Asker, entries []audit.Entry, period string) answer.View {
+func (a auditArgs) approvalsView(asker command.Asker, entries []audit.Entry, period string) answer.View {
 	summary := ops.FormatCount(len(entries), "approval") + " " + period
 	if len(entries) == maxListedApprovals {
 		summary = "At least " + summary
@@ -74,7 +77,7 @@ func approvalsView(asker command.Asker, entries []audit.Entry, period string) an
 	view := answer.View{Title: "Approvals", Buttons: answer.RefreshAndShareButtons()}
 	view.Lead = answer.Textf("%s.", summary)
 	for _, e := range entries[:min(len(entries), maxAuditEntries)] {
-		view.AddSection(entrySection(e, asker))
+		view.AddSection(a.entrySection(e, asker))
 	}
 	if len(entries) > maxAuditEntries {
 		view.Notes = []answer.Text{answer.Textf("Only the newest %d are shown.", maxAuditEntries)}
@@ -84,6 +87,6 @@ func approvalsView(asker command.Asker, entries []audit.Entry, period string) an
 	if len(entries) == 0 {
 		view.Short.Title = "Nobody approved a request " + period
 	}
-	addNewestEntries(view.Short, entries, asker)
+	a.addNewestEntries(view.Short, entries, asker)
 	return view.WithNotes(describeExport())
 }

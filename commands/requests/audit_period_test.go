@@ -16,7 +16,9 @@ import (
 type auditFilterRecorder struct{ filter audit.Filter }
 
 func (a *auditFilterRecorder) ListAuditEntries(_ context.Context, filter audit.Filter) ([]audit.Entry, error) {
-	a.filter = filter
+	if a.filter.Limit == 0 { // the first one
+		a.filter = filter
+	}
 	return nil, nil
 }
 
@@ -145,6 +147,36 @@ func TestAuditNamesItsPeriodAlsoAfterRefresh(t *testing.T) {
 			if got := view.FormatText(); err != nil || !strings.Contains(got, want) {
 				t.Errorf("%q: got %v\n%s\nwant %q", line, err, got, want)
 			}
+		}
+	}
+}
+
+// laterAudit has an entry only after each day.
+type laterAudit struct{}
+
+func (laterAudit) ListAuditEntries(_ context.Context, filter audit.Filter) ([]audit.Entry, error) {
+	if !filter.Until.IsZero() {
+		return nil, nil
+	}
+	return []audit.Entry{{Event: "agreed"}}, nil
+}
+
+func TestEmptyDayBeforeOtherEventsIsRefusedWithThePeriodUntilNow(t *testing.T) {
+	commands := newAuditCommandSet(laterAudit{})
+	for line, want := range map[string]string{
+		"audit approvals 2026-11-01": "audit approvals since-2026-11-01",
+		"audit orders monday":        "audit orders since-monday",
+		"audit yesterday":            "",
+	} {
+		call, err := commands.ParseLine(line)
+		testkit.FailOnError(t, err)
+
+		got := ""
+		if _, err := call.Answer(t.Context(), command.Asker{}, call.Targets); err != nil {
+			got = command.FormatCall(ops.ExplainError(err, "").Suggestions[0].Call)
+		}
+		if got != want {
+			t.Errorf("%q: button = %q, want %q", line, got, want)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/audit"
 )
 
@@ -133,7 +134,7 @@ func TestAuditNamesTheCommandForAnExport(t *testing.T) {
 	for _, line := range []string{
 		"audit approvals", "audit export", "audit export orders yesterday", "export the audit", "audit verify",
 	} {
-		if text := Ask(t, tools, Ana, line).FirstAnswer().FormatText(); !strings.Contains(text, "dbbot audit export") {
+		if text := Ask(t, tools, Ana, line).FirstAnswer().FormatText(); !strings.Contains(text, "/db audit export") {
 			t.Errorf("%q: got\n%s\nwant the command for an export", line, text)
 		}
 	}
@@ -159,5 +160,20 @@ func TestRequestWithoutApprovalIsNotShownAsApproved(t *testing.T) {
 		if got := Ask(t, tools, Ana, "audit approvals").FormatText(); !strings.Contains(got, "0 approvals") {
 			t.Errorf("%+v: got\n%s\nwant no approval", tt, got)
 		}
+	}
+}
+
+func TestAuditNamesRequestByItsTitle(t *testing.T) {
+	request := approval.Request{ID: 11, PlanView: []byte(`{"Title":"Delete 3 rows of users"}`)}
+	rejection := audit.Entry{User: "U0LEE", Event: "rejected", Command: "run", Database: "orders", RequestID: 11}
+	tools := Tools{
+		Targets:  ShopTargets,
+		Audit:    FakeAudit{Entries: []audit.Entry{rejection}},
+		Requests: SingleRequestStore{Request: request},
+	}
+
+	got := Ask(t, tools, Ana, "audit").FirstAnswer().FormatText()
+	if !strings.HasPrefix(got, "Latest event: “Delete 3 rows of users” on orders, rejected") {
+		t.Errorf("got\n%s\nwant the request's title in the first line", got)
 	}
 }

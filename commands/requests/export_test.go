@@ -11,6 +11,6 @@ const (
 	MaxShownRequests = maxShownRequests
 )
 
-var EntrySection = entrySection
+var EntrySection = auditArgs{}.entrySection
 
 func (t Tools) CommandSet() parse.CommandSet { return parse.NewCommandSet(t.Targets, nil, Commands(t)) }

@@ -3,6 +3,8 @@ package requests
 
 import (
 	"context"
+	"io"
+	"time"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -15,6 +17,7 @@ type Tools struct {
 	Policy   policy.Policy
 	Requests RequestReader // nil if changes are not configured
 	Audit    AuditReader   // nil if changes are not configured
+	Exporter AuditExporter // nil if changes are not configured
 
 	AgentTokens AgentTokenStore // nil at a terminal
 	AgentURL    string          // where coding agents reach dbbot; empty if they cannot
@@ -42,4 +45,10 @@ type AgentTokenStore interface {
 // AuditReader reads the audit record, the newest entry first. It returns an *ops.Error if people can do something about the problem.
 type AuditReader interface {
 	ListAuditEntries(ctx context.Context, f audit.Filter) ([]audit.Entry, error)
+}
+
+// AuditExporter writes the signed audit log, and records that somebody has got it.
+type AuditExporter interface {
+	ExportAudit(ctx context.Context, w io.Writer, start, end time.Time) (audit.ExportSignature, error)
+	RecordAuditEntry(ctx context.Context, entry audit.Entry) error
 }

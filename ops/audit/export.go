@@ -108,6 +108,35 @@ func Export(w io.Writer, entries iter.Seq2[Entry, error], fromSeq int64, key Key
 	return signature, json.NewEncoder(w).Encode(signatureLine{&signature})
 }
 
+// SelectPeriod returns one unbroken part of the chain, because an export with a gap would not verify. It trusts the
+// time of an entry only with a valid seal. Otherwise a changed time could hide entries from a signed export.
+// A zero end means until now.
+func SelectPeriod(entries iter.Seq2[Entry, error], start, end time.Time, key Key) iter.Seq2[Entry, error] {
+	isEarlier := func(e Entry) bool { return e.At.Before(start) && key.HasSealed(e) }
+
+	return func(yield func(Entry, error) bool) {
+		for entry, err := range SkipWhile(entries, isEarlier) {
+			isLater := err == nil && !end.IsZero() && !entry.At.Before(end) && key.HasSealed(entry)
+			if isLater || !yield(entry, err) {
+				return
+			}
+		}
+	}
+}
+
+// SkipWhile leaves out the first entries, up to the first one that is wanted or cannot be read.
+func SkipWhile(entries iter.Seq2[Entry, error], isUnwanted func(Entry) bool) iter.Seq2[Entry, error] {
+	return func(yield func(Entry, error) bool) {
+		isSkipping := true
+		for entry, err := range entries {
+			isSkipping = isSkipping && err == nil && isUnwanted(entry)
+			if !isSkipping && !yield(entry, err) {
+				return
+			}
+		}
+	}
+}
+
 func digest(sum hash.Hash) string { return hex.EncodeToString(sum.Sum(nil)) }
 
 // ExportReader reads an export. Signature and IsIntact are set when Entries has reached the end.

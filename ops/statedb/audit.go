@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"iter"
 	"slices"
 	"strings"
@@ -150,6 +151,24 @@ func (s *Store) ReadAuditChain(ctx context.Context, from int64) iter.Seq2[audit.
 			}
 		}
 	}
+}
+
+// ExportAudit writes the entries of a period with their signature. Zero times set no limit.
+func (s *Store) ExportAudit(ctx context.Context, w io.Writer, start, end time.Time) (audit.ExportSignature, error) {
+	if s.find != nil {
+		opened, err := s.find(ctx)
+		if err != nil {
+			return audit.ExportSignature{}, err
+		}
+		return opened.ExportAudit(ctx, w, start, end)
+	}
+
+	key := s.options.AuditKey
+	entries := s.ReadAuditChain(ctx, 1)
+	if start.IsZero() {
+		return audit.Export(w, entries, 1, key)
+	}
+	return audit.Export(w, audit.SelectPeriod(entries, start, end, key), 0, key)
 }
 
 func readEntry(row pgx.CollectableRow) (e audit.Entry, err error) {

@@ -104,6 +104,7 @@ func (a *App) addStateServices(s *commands.Services) {
 	s.Requests = store
 	s.Audit = store
 	s.AuditRecorder = store
+	s.AuditExporter = store
 	s.Alarms = store
 	s.Failures = store
 	s.Trends = store

@@ -123,3 +123,17 @@ func TestExportCountsApostrophesOrShowsReasonOfSlack(t *testing.T) {
 	expectReason("The token lacks the scope files:write. Add all scopes … then reinstall it.")
 	c.ExpectNoMoreMessages()
 }
+
+func TestAuditLogArrivesAsFilesAndRecordsItsExport(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	c := startExportConversation(t)
+	c.PlaySteps(
+		"ana> /db export audit log",
+		"bot to ana directly: …[audit-….csv]",
+		"bot to ana directly: …[audit-….jsonl]",
+		"bot to ana, finally: The audit log is in your direct messages with dbbot…",
+		"ana> /db audit log",
+		"bot to ana, finally: Latest event: audit exported…to Slack, all of it…",
+	)
+}

@@ -118,7 +118,8 @@ func (a auditVerifyCommand) openExport(p *terminal.Process) (*auditVerifier, err
 		verifier.closeSource = func() { file.Close() }
 	}
 	verifier.exportReader = audit.NewExportReader(source)
-	verifier.entries = skipEntriesWhile(verifier.exportReader.Entries, func(e audit.Entry) bool { return e.Seq < a.From })
+	isEarlier := func(e audit.Entry) bool { return e.Seq < a.From }
+	verifier.entries = audit.SkipWhile(verifier.exportReader.Entries, isEarlier)
 	return verifier, nil
 }
 
@@ -145,19 +146,6 @@ func (a *auditVerifier) loadCheckpoints(path string) error {
 	}
 	a.checkpoints = checkpoints
 	return nil
-}
-
-// skipEntriesWhile leaves out the first entries, up to the first one that is wanted or cannot be read.
-func skipEntriesWhile(entries iter.Seq2[audit.Entry, error], isUnwanted func(audit.Entry) bool) iter.Seq2[audit.Entry, error] {
-	return func(yield func(audit.Entry, error) bool) {
-		isSkipping := true
-		for entry, err := range entries {
-			isSkipping = isSkipping && err == nil && isUnwanted(entry)
-			if !isSkipping && !yield(entry, err) {
-				return
-			}
-		}
-	}
 }
 
 // openStateDBForAudit opens dbbot's own database with the audit key. It also works if the configuration forbids changes.

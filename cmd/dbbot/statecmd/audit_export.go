@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
 	"time"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
@@ -38,7 +37,7 @@ func (a auditExportCommand) Run(ctx context.Context, p *terminal.Process) error 
 		return terminal.ExitUnknown
 	}
 	if !period.Start.IsZero() {
-		fmt.Fprintln(p.Stderr, "period:", describePeriod(period))
+		fmt.Fprintln(p.Stderr, "period:", period.Describe())
 	}
 
 	signature, err := a.recordAndWriteExport(ctx, p, period)
@@ -75,19 +74,13 @@ func (a auditExportCommand) recordAndWriteExport(
 		User:   user.ID.User,
 		Name:   user.Name,
 		Event:  audit.AuditExported,
-		Detail: "to a terminal, " + describePeriod(period),
+		Detail: "to a terminal, " + period.Describe(),
 	})
 	if err != nil { // no export without a record of it
 		return signature, err
 	}
-	firstSeq := int64(1)
-	entries := store.ReadAuditChain(ctx, firstSeq)
-	if !period.Start.IsZero() {
-		firstSeq = 0
-		entries = selectPeriod(entries, period, key)
-	}
 	out := bufio.NewWriter(p.Stdout)
-	signature, err = audit.Export(out, entries, firstSeq, key)
+	signature, err = store.ExportAudit(ctx, out, period.Start, period.End)
 	return signature, errors.Join(err, out.Flush())
 }
 
@@ -129,31 +122,4 @@ func (a auditExportCommand) parsePeriod(now time.Time) (parse.Period, error) {
 		period.End = time.Time{}
 	}
 	return period, nil
-}
-
-func describePeriod(period parse.Period) string {
-	switch {
-	case period.IsDay():
-		return "only " + period.FormatDay()
-	case period.Start.IsZero():
-		return "all of it"
-	}
-	return "since " + period.Start.UTC().Format("2006-01-02 15:04:05 UTC")
-}
-
-// selectPeriod returns one unbroken part of the chain, because an export with a gap would not verify. It trusts the
-// time of an entry only with a valid seal. Otherwise a changed time could hide entries from a signed export.
-func selectPeriod(
-	entries iter.Seq2[audit.Entry, error], period parse.Period, key audit.Key,
-) iter.Seq2[audit.Entry, error] {
-	isEarlier := func(e audit.Entry) bool { return e.At.Before(period.Start) && key.HasSealed(e) }
-
-	return func(yield func(audit.Entry, error) bool) {
-		for entry, err := range skipEntriesWhile(entries, isEarlier) {
-			isLater := err == nil && period.IsDay() && !entry.At.Before(period.End) && key.HasSealed(entry)
-			if isLater || !yield(entry, err) {
-				return
-			}
-		}
-	}
 }

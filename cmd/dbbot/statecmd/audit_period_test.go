@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/testkit"
 )
@@ -61,8 +60,8 @@ func TestExportTakesDayOrTimeSinceInUTC(t *testing.T) {
 		{Since: "30s"}:                       "since 2026-11-16 04:29:30 UTC",
 		{Since: "2026-11-01T03:00:00+01:00"}: "since 2026-11-01 02:00:00 UTC",
 	} {
-		if period, err := command.parsePeriod(now); err != nil || describePeriod(period) != want {
-			t.Errorf("%+v: got %q, %v, want %q", command, describePeriod(period), err, want)
+		if period, err := command.parsePeriod(now); err != nil || period.Describe() != want {
+			t.Errorf("%+v: got %q, %v, want %q", command, period.Describe(), err, want)
 		}
 	}
 
@@ -92,7 +91,7 @@ func TestExportOfOneDayEndsBeforeTheNextAndVerifies(t *testing.T) {
 	}
 
 	var export strings.Builder
-	entriesOfDay := selectPeriod(entries, parse.Period{Start: day, End: next}, a.key)
+	entriesOfDay := audit.SelectPeriod(entries, day, next, a.key)
 	_, err := audit.Export(&export, entriesOfDay, 0, a.key)
 	testkit.FailOnError(t, err)
 	a.writeFile(t, "day.jsonl", export.String())

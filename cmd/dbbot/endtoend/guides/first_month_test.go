@@ -141,7 +141,7 @@ func (st *shopTeam) replaceExpiredTokens() {
 }
 
 func (st *shopTeam) answerAuditor() {
-	st.PlaySteps("lee> /db audit approvals", "bot to lee, finally: … Tables: Customer. … dbbot audit export …")
+	st.PlaySteps("lee> /db audit approvals", "bot to lee, finally: … Tables: Customer. … /db audit export …")
 
 	args := []string{"audit", "export", "--since", "2026-01-01", "-c", st.World.File}
 	_, export, _ := programtest.Run(st.T, st.listShellVariables(), args...)
