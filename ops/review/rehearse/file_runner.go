@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
@@ -36,6 +37,11 @@ type fileRunner struct {
 	afterWaitingSteps           func() error // required if there are such steps
 
 	observer *fileObserver // may be nil
+
+	repeats      map[int]int // of the current file; see findRepeats
+	untracedTime time.Duration
+	createdAt    time.Time
+	overhead     atomic.Int64 // nanoseconds that a real run would not need
 }
 
 func (r *rehearsalRun) newFileRunner(ctx context.Context, trace *Trace) (*fileRunner, error) {
@@ -50,6 +56,7 @@ func (r *rehearsalRun) newFileRunner(ctx context.Context, trace *Trace) (*fileRu
 
 		isOnTemporaryServer: r.scratchServer.isTemporary,
 		replacedExtensions:  r.real.replacedExtensions,
+		createdAt:           time.Now(),
 	}, err
 }
 
@@ -130,6 +137,7 @@ var errLocksUnread = errors.New("the locks could not be read")
 
 // runFile runs one file as a real run would. If it returns an error, failedStatement is the statement that failed.
 func (f *fileRunner) runFile(ctx context.Context, s lint.ParsedStep) (failedStatement int, err error) {
+	f.repeats = findRepeats(s.Script)
 	switch {
 	case len(s.Script.Statements) == 0:
 		return -1, f.runWholeFile(ctx, string(s.Step.File().SQL))
@@ -298,8 +306,12 @@ func (f *fileRunner) runTraced(ctx context.Context, s script.Statement) error {
 		return err
 	}
 	took := time.Since(startedAt)
+	defer func() { f.overhead.Add(int64(time.Since(startedAt) - took + f.trace.roundTrip)) }()
 	if f.conn.PgConn().TxStatus() != 'T' { // a procedure has ended the transaction
 		f.addStatement(Statement{Took: took})
+		return nil
+	}
+	if f.addRepeat(took) {
 		return nil
 	}
 	// TRUNCATE gives a table a new file too, but an empty one, so this is not a rewrite.

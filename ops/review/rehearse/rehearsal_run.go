@@ -267,7 +267,7 @@ func (r *rehearsalRun) runAndCompare(ctx context.Context, scratch *scratchDataba
 		return err
 	}
 
-	stopWorkload := r.startWorkload(ctx, scratch)
+	stopWorkload := r.startWorkload(ctx, scratch, runner)
 	err = runner.runSteps(ctx, r.steps)
 	stopWorkload()
 	if err == nil && r.trace.allStepsPassed() {

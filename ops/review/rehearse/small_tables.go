@@ -18,8 +18,8 @@ import (
 const (
 	// smallTablesTimeout limits all attempts with their copies.
 	smallTablesTimeout = 90 * time.Second
-	// MaxTimeOnSmallTables limits the files in one attempt. Files that reach it get a warning, because the real run
-	// holds its locks that long, or longer.
+	// MaxTimeOnSmallTables limits the files' own time in one attempt. Files that reach it get a warning, because the
+	// real run holds its locks that long, or longer.
 	MaxTimeOnSmallTables = 30 * time.Second
 	// maxCopyAttempts limits the attempts. Each one can find further tables behind triggers, functions and foreign keys.
 	maxCopyAttempts = 5
@@ -162,12 +162,13 @@ func (r *rehearsalRun) runFilesOnSmallTables(ctx context.Context) error {
 		return err
 	}
 
-	filesCtx, cancel := context.WithTimeout(ctx, r.rehearser.maxTimeOnSmallTables)
+	filesCtx, cancel := runner.limitOwnTime(ctx, r.rehearser.maxTimeOnSmallTables)
 	defer cancel()
 	err = runner.runSteps(filesCtx, r.steps)
 	switch {
-	case err != nil && filesCtx.Err() != nil && ctx.Err() == nil:
-		if runner.hasFailedOutsideTransaction { // batches and CONCURRENTLY may take long, and block nobody
+	case err != nil && filesCtx.Err() != nil && !errors.Is(ctx.Err(), context.Canceled):
+		// Batches and CONCURRENTLY may take long, and block nobody. The limit of all attempts says nothing about locks.
+		if runner.hasFailedOutsideTransaction || ctx.Err() != nil {
 			return errFilesTooSlow
 		}
 		r.trace.IsSlowOnRows = true

@@ -63,7 +63,7 @@ func (t *Trace) measureLocks(minMode string) map[string]time.Duration {
 				}
 			}
 			for relation := range held {
-				held[relation] += s.Took
+				held[relation] += max(0, s.Took-t.roundTrip)
 				longest[relation] = max(longest[relation], held[relation])
 			}
 		}
@@ -71,11 +71,11 @@ func (t *Trace) measureLocks(minMode string) map[string]time.Duration {
 	return longest
 }
 
-// StatementTime returns how long all statements took together.
+// StatementTime returns how long all statements took together, without the network.
 func (t *Trace) StatementTime() (total time.Duration) {
 	for _, step := range t.Steps {
 		for _, s := range step.Statements {
-			total += s.Took
+			total += max(0, s.Took-t.roundTrip)
 		}
 		if step.WholeFile != nil {
 			total += step.WholeFile.Took

@@ -36,7 +36,8 @@ func TestWaitNamesReadsIfAnyLockBlocksThemForLong(t *testing.T) {
 		mode    string
 		seconds time.Duration
 	}
-	const strong, weak = locking.AccessExclusive, locking.ShareRowExclusive
+	const strong = locking.AccessExclusive
+	const weak = locking.ShareRowExclusive
 	for _, c := range []struct {
 		name  string
 		files [][]timedLock

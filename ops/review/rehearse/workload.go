@@ -44,7 +44,7 @@ type workloadStatement struct {
 
 // startWorkload runs the application's most frequent reads and writes of the same tables until the caller calls stop,
 // which writes the longest wait for each table into the trace. It does nothing in a rehearsal without copied rows.
-func (r *rehearsalRun) startWorkload(ctx context.Context, scratch *scratchDatabase) (stop func()) {
+func (r *rehearsalRun) startWorkload(ctx context.Context, scratch *scratchDatabase, runner *fileRunner) (stop func()) {
 	if !r.isOnCopiedRows {
 		return func() {}
 	}
@@ -60,12 +60,14 @@ func (r *rehearsalRun) startWorkload(ctx context.Context, scratch *scratchDataba
 	if len(started) == 0 {
 		reason = cmp.Or(r.workload.UnreadReason, "pg_stat_statements has no statement of these tables that dbbot can repeat.")
 	}
+	before := runner.measureOwnTime()
 	return func() {
+		ownTime := runner.measureOwnTime() - before
 		cancel()
 		running.Wait()
 		waits := map[string]time.Duration{}
 		for _, w := range started {
-			waits[w.table] = max(waits[w.table], w.longest-w.usual)
+			waits[w.table] = max(waits[w.table], min(w.longest-w.usual, ownTime))
 		}
 		r.trace.MeasuredWaits, r.trace.UnmeasuredReason = waits, reason
 	}
