@@ -22,6 +22,9 @@ type rowChanges struct {
 	isUnknown  bool       // other statements have changed rows, too
 }
 
+// maxSimulatedChanges limits the statements of one table, because each later query nests all of them.
+const maxSimulatedChanges = 50
+
 // recordRowChanges records which rows the statement changes.
 func (j *judgedStatement) recordRowChanges() {
 	if !slices.ContainsFunc(j.locks, func(l locking.Lock) bool { return l.Mode == locking.RowExclusive }) {
@@ -39,10 +42,11 @@ func (j *judgedStatement) recordRowChanges() {
 		if insert != nil {
 			c.hasInserts = true
 		} else {
-			c.statements = append(slices.Clip(c.statements), n)
+			c.statements = append(c.statements, n)
 		}
 		isPartitioned := len(j.schema.Tables[l.Relation].Partitions) > 0
 		c.isUnknown = c.isUnknown || l.Relation != changed || isPartitioned || !canSimulateChange(n)
+		c.isUnknown = c.isUnknown || len(c.statements) > maxSimulatedChanges
 		j.plan.rowChanges[l.Relation] = c
 	}
 }
