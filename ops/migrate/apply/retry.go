@@ -86,6 +86,7 @@ func (r *run) retryWhileLocked(
 		if !isUndone || spent+delay+r.lockTimeout > r.lockRetryTimeout {
 			return explainConflict(conflict, retry+1, err)
 		}
+		wait.turn.SetQueueLimit(p.findLockTimeout(end))
 		r.prepareRetry(ctx, p, first, wait, conflict, took)
 
 		r.reportProgress(p, first, fmt.Sprintf(

@@ -59,6 +59,16 @@ func (p PreparedStep) listLocks(first, end int) []lockwait.Lock {
 	return ops.Filter(p.Locks, func(l lockwait.Lock) bool { return l.Statement >= first && l.Statement < end })
 }
 
+// findLockTimeout returns the last lock_timeout that the file sets before the statement end, or 0.
+func (p PreparedStep) findLockTimeout(end int) (last time.Duration) {
+	for _, statement := range p.Script.Statements[:min(end, len(p.Script.Statements))] {
+		if limit, isSet := statement.LockTimeout(); isSet {
+			last = limit
+		}
+	}
+	return last
+}
+
 func (p PreparedStep) listRemainingLocks() []lockwait.Lock {
 	return p.listLocks(p.Step.AppliedStatements, len(p.Script.Statements))
 }
@@ -188,7 +198,7 @@ func (r *run) showOrEndWait(ctx context.Context, w *tableWait, old []lockwait.Ho
 		w.shown = r.describeHolder(ctx, holder)
 		r.report.Wait.Blocker = w.shown
 		r.reportBlockerChange(w.shown)
-		w.reportActivity("waiting for " + w.shown.FormatRelation())
+		w.reportActivity(strings.TrimSuffix("waiting for "+w.shown.FormatRelation()+". "+w.adviseOnTimeout(), ". "))
 	}
 
 	if ended := r.findReasonToEnd(ctx, w); ended != nil {

@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -58,7 +59,7 @@ func (r *run) findReasonToEnd(ctx context.Context, w *tableWait) *endedWaitError
 	if r.report.Wait.Duration >= r.maxTableWait {
 		return &endedWaitError{
 			message: fmt.Sprintf("dbbot stopped waiting after %s, because %s", waited, held),
-			hint:    r.adviseOnBlocker(w.shown),
+			hint:    cmp.Or(w.adviseOnTimeout(), r.adviseOnBlocker(w.shown)),
 			blocker: w.shown,
 		}
 	}
@@ -111,6 +112,16 @@ func (r *run) findWaitingChange(ctx context.Context) string {
 		return "request " + id.String()
 	}
 	return ""
+}
+
+// adviseOnTimeout returns "" unless long transactions keep overlapping.
+func (t *tableWait) adviseOnTimeout() string {
+	seconds := int(t.turn.FindNeededTimeout().Seconds())
+	if seconds == 0 {
+		return ""
+	}
+	return fmt.Sprintf("Long transactions overlap there. To outlast them, begin the migration with "+
+		"SET lock_timeout = '%ds'. The application then waits once, for up to %d s.", seconds, seconds)
 }
 
 // adviseOnBlocker advises ending a session only if it does no work.

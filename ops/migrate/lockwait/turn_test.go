@@ -26,9 +26,10 @@ type client struct {
 
 // table simulates the holders of one table. While a change is in the queue, no further transaction gets the table.
 type table struct {
-	clients   []client
-	hidesAges bool
-	random    *rand.Rand
+	clients    []client
+	hidesAges  bool
+	ownTimeout time.Duration
+	random     *rand.Rand
 
 	now          time.Duration
 	begins, ends []time.Duration // of the present transaction of each client
@@ -87,7 +88,7 @@ func (t *table) tryToLock() (isLocked bool) {
 	holders, lastEnd := t.listHolders()
 	t.attempts = append(t.attempts, listTransactions(holders))
 
-	wait := min(lastEnd-t.now, queueLimit)
+	wait := min(lastEnd-t.now, max(queueLimit, t.ownTimeout))
 	t.queuedFor += wait
 	t.now += wait
 	t.beginTransactions(t.now)
@@ -98,6 +99,7 @@ func (t *table) tryToLock() (isLocked bool) {
 func (t *table) runChange(turn *Turn) (hasRun bool) {
 	if turn != nil {
 		turn.chooseDuration = t.chooseDuration
+		turn.SetQueueLimit(t.ownTimeout)
 	}
 	for retry := range maxAttempts {
 		for turn != nil {
@@ -188,8 +190,38 @@ func TestChangingHoldersFailNoMoreChangesThanWithoutLooking(t *testing.T) {
 			}
 
 			t.Logf("%d clients, %+v: %d with looks, %d without", len(clients), clients[0], withLooks, withoutLooks)
-			if withLooks < withoutLooks-chance {
+			isHopeless := withoutLooks <= runs/10 // such a change needs a longer lock_timeout
+			if withLooks < withoutLooks-chance && !isHopeless {
 				t.Errorf("%+v: %d of %d changes ran, want about %d", clients, withLooks, runs, withoutLooks)
+			}
+		}
+	}
+}
+
+func TestOverlappingLongTransactionsAreStalledRarelyAndTheNamedTimeoutSucceeds(t *testing.T) {
+	requests := overlap(3, 30*time.Millisecond, 0)
+	for name, clients := range map[string][]client{
+		"about three seconds": overlap(6, 2700*time.Millisecond, 1600*time.Millisecond),
+		"five seconds":        overlap(4, 5*time.Second, 0),
+		"with short requests": append(overlap(4, 6*time.Second, time.Second), requests...),
+	} {
+		for seed := range uint64(20) {
+			table := newTable(clients, seed%2 == 0, seed)
+			turn := NewTurn(queueLimit)
+			hasRun := table.runChange(turn)
+			if len(table.attempts) > maxFailedAttempts+2 {
+				t.Errorf("%s, seed %d: %d attempts, want at most four", name, seed, len(table.attempts))
+			}
+			if hasRun {
+				continue
+			}
+
+			table = newTable(clients, seed%2 == 0, seed)
+			table.ownTimeout = turn.FindNeededTimeout()
+			hasRun = table.runChange(NewTurn(queueLimit))
+			if !hasRun || len(table.attempts) != 1 || table.ownTimeout > 9*time.Second {
+				t.Errorf("%s, seed %d: %d attempts with %s, want one that succeeds",
+					name, seed, len(table.attempts), table.ownTimeout)
 			}
 		}
 	}
