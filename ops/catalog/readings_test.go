@@ -119,6 +119,18 @@ func TestLiveReadingsDoNotWaitForLockedTable(t *testing.T) {
 	findRelation(t, read(SearchSQL(), `{"table": "people", "function": "count_people"}`), "people")
 }
 
+func TestHolderThatBeganAfterTheReaderHasNoNegativeAge(t *testing.T) {
+	t.Parallel()
+	url, _ := createShop(t)
+	reader := clustertest.Connect(t, url)
+	testkit.FailOnError(t, connect.ExecScript(t.Context(), reader, "BEGIN"))
+	testkit.FailOnError(t, connect.ExecScript(t.Context(), clustertest.Connect(t, url), "BEGIN; LOCK shop.people"))
+
+	var d Database
+	testkit.FailOnError(t, reader.QueryRow(t.Context(), planSQL, nil).Scan(&d))
+	assertValues(t, "0s", findRelation(t, d, "people").Holders[0].TransactionAge)
+}
+
 func TestEachQueryIsUsedAndFitsOnScreen(t *testing.T) {
 	t.Parallel()
 	const maxLines, maxColumns = 30, 120

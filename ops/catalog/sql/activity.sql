@@ -3,7 +3,9 @@
 SELECT l.relation, l.mode, l.granted, l.pid,
        a.usename, a.application_name, a.state, a.backend_type, a.backend_start, a.query_start,
        coalesce(a.xact_start, x.prepared) AS transaction_start,
-       (extract(epoch FROM now() - coalesce(a.xact_start, x.prepared)) * 1e9)::bigint AS transaction_nanoseconds
+       -- now() is the start of this transaction, and another one may have begun since.
+       (extract(epoch FROM greatest(now(), a.xact_start, x.prepared) - coalesce(a.xact_start, x.prepared))
+         * 1e9)::bigint AS transaction_nanoseconds
 FROM pg_locks l
 LEFT JOIN pg_stat_activity a USING (pid)
 LEFT JOIN pg_prepared_xacts x ON l.pid IS NULL AND l.virtualtransaction = '-1/' || x.transaction
