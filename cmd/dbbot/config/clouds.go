@@ -24,7 +24,7 @@ var (
 		Scheme:   "s3",
 		Secrets:  []string{"AWS_SECRET_ACCESS_KEY", "AWS_SECRET_KEY", "AWS_SESSION_TOKEN"},
 		Accounts: []string{"AWS_ACCESS_KEY_ID", "AWS_ACCESS_KEY", "AWS_PROFILE", "AWS_DEFAULT_PROFILE"},
-		Settings: []string{"AWS_REGION", "AWS_DEFAULT_REGION"},
+		Settings: []string{"AWS_REGION", "AWS_DEFAULT_REGION", "AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"},
 	}
 	Google = Cloud{Scheme: "gs", Secrets: []string{"GOOGLE_APPLICATION_CREDENTIALS"}}
 	Azure  = Cloud{

@@ -56,8 +56,8 @@ func openS3(_ context.Context, storeURL *url.URL, variables ops.Variables) (back
 var bucketLookups = map[string]minio.BucketLookupType{"host": minio.BucketLookupDNS, "path": minio.BucketLookupPath}
 
 // hostStyleDomains belong to services that refuse the name of the bucket in the path: Tigris, which Fly.io uses
-// (https://www.tigrisdata.com/blog/virtual-hosted-urls), and Alibaba.
-var hostStyleDomains = []string{".tigris.dev", ".t3.storage.dev", ".aliyuncs.com"}
+// (https://www.tigrisdata.com/blog/virtual-hosted-urls), Railway and Alibaba.
+var hostStyleDomains = []string{".tigris.dev", ".t3.storage.dev", ".storage.railway.app", ".aliyuncs.com"}
 
 // parseS3EndpointAndOptions returns the host of the S3 server and the options for the client. For most servers other than Amazon's, the
 // bucket is part of the path, because few of them have a DNS name for each bucket.
@@ -68,7 +68,7 @@ func parseS3EndpointAndOptions(query url.Values, variables ops.Variables) (host 
 		// Without a region, the client asks Amazon for the bucket's region.
 		Region: cmp.Or(query.Get("region"), variables.Get("AWS_REGION", "AWS_DEFAULT_REGION")),
 	}
-	endpoint := query.Get("endpoint")
+	endpoint := cmp.Or(query.Get("endpoint"), variables.Get("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"))
 	if endpoint == "" {
 		return "s3.amazonaws.com", options, nil
 	}
@@ -76,8 +76,8 @@ func parseS3EndpointAndOptions(query url.Values, variables ops.Variables) (host 
 	isServer := err == nil && server.Host != "" && (server.Scheme == "https" || server.Scheme == "http")
 	if !isServer || server.User != nil || strings.Trim(server.Path, "/") != "" || server.RawQuery != "" {
 		return "", nil, &ops.Error{
-			Message: "The endpoint in the store's URL is not a server address.",
-			Hint:    "Write it as ?endpoint=https://host:port, without a path.",
+			Message: "The store's endpoint is not a server address.",
+			Hint:    "Write it as ?endpoint=https://host:port, without a path. That overrides AWS_ENDPOINT_URL_S3.",
 		}
 	}
 	options.Secure = server.Scheme == "https"

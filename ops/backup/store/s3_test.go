@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/testkit/storetest"
 
@@ -113,6 +114,26 @@ func TestEveryS3UploadRequestHasChecksum(t *testing.T) {
 	}
 }
 
+func TestS3EndpointComesFromURLOrVariables(t *testing.T) {
+	const fly = "https://fly.storage.tigris.dev"
+	const other = "https://other.example"
+	for _, tt := range []struct{ inURL, forS3, general, want string }{
+		{"", "", "", "s3.amazonaws.com"},
+		{"", fly, other, "fly.storage.tigris.dev"},
+		{"", "", other, "other.example"},
+		{other, fly, "", "other.example"},
+	} {
+		variables := ops.Variables{
+			"AWS_ENDPOINT_URL_S3": ops.Secret(tt.forS3),
+			"AWS_ENDPOINT_URL":    ops.Secret(tt.general),
+		}
+		host, _, err := parseS3EndpointAndOptions(url.Values{"endpoint": {tt.inURL}}, variables)
+		if err != nil || host != tt.want {
+			t.Errorf("%+v: host = %q, %v", tt, host, err)
+		}
+	}
+}
+
 // Some services need the name of the bucket in the host name, and others in the path.
 func TestS3AddressingStyleDependsOnEndpointAndOption(t *testing.T) {
 	for _, tt := range []struct {
@@ -125,6 +146,7 @@ func TestS3AddressingStyleDependsOnEndpointAndOption(t *testing.T) {
 		{"https://fly.storage.tigris.dev", "", minio.BucketLookupDNS},
 		{"https://T3.Storage.dev:443/", "", minio.BucketLookupDNS},
 		{"https://oss-eu-central-1.aliyuncs.com", "", minio.BucketLookupDNS},
+		{"https://storage.railway.app", "", minio.BucketLookupDNS},
 		{"https://nottigris.dev", "", minio.BucketLookupPath},
 		{"https://fly.storage.tigris.dev", "Path", minio.BucketLookupPath},
 	} {
