@@ -77,15 +77,14 @@ func CommitBehindHoldView(commit release.WaitingCommit, author answer.Text) answ
 	return answer.View{Lead: answer.JoinTexts(" ", author, news)}
 }
 
-// FindExplainingRequest finds the open request whose run would end a hold.
+// FindExplainingRequest finds the open request whose run would end a hold. A promotion overrides a hold, and does not
+// explain it.
 func FindExplainingRequest(d release.Decision, open []approval.Request) (_ approval.Request, isFound bool) {
 	return ops.Find(open, func(r approval.Request) bool {
 		switch d.Next {
 		case release.MergeFixOrAccept:
 			return migrations.MayEndHold(r)
-		case release.Promote:
-			return r.Command == command.DeployPromoteInfo.Path
-		case release.MergeFix, release.RestoreAccess:
+		case release.MergeFix, release.RestoreAccess, release.Promote:
 			return false
 		default:
 			return command.EffectOf(r).ConcernsMigrations() && r.Command != command.MigrateAcceptInfo.Path
