@@ -81,9 +81,7 @@ func TestOnlyFindingsThatStopCustomersRaiseGeneralAlarm(t *testing.T) {
 			func(r *postgres.LatentRisks) { r.Defects.Value.PublishedWithoutKey = orders },
 			"UPDATE and DELETE fail for orders",
 		},
-		"sequence is behind": {
-			func(r *postgres.LatentRisks) { r.NextIDs.Value = used }, "already exists in its table",
-		},
+		"sequence is behind":  {func(r *postgres.LatentRisks) { r.NextIDs.Value = used }, ""},
 		"seeded table":        {func(r *postgres.LatentRisks) { r.NextIDs.Value.NameList = orders }, ""},
 		"no partition":        {func(r *postgres.LatentRisks) { r.NextPartitions.Value = missingPartition(true) }, "events has no partition"},
 		"no partition needed": {func(r *postgres.LatentRisks) { r.NextPartitions.Value = missingPartition(false) }, ""},

@@ -78,14 +78,15 @@ func checkNextIDs(sequences postgres.LaggingSequences) ops.Finding {
 
 	reason := ", because the next value of " + sequences.String() + " already exists in its table"
 	f := ops.Finding{
-		Severity: ops.Critical, StopsCustomers: true,
-		Summary: "inserts fail" + reason,
-		Why:     "The sequence is behind its table, so INSERT fails with a duplicate key.",
-		Fix:     joinFixes(sequences.FixableNames),
+		Severity: ops.Critical,
+		Summary:  "the next insert will fail" + reason,
+		Why:      "The sequence is behind its table, so an INSERT that uses it gets a duplicate key.",
+		Fix:      joinFixes(sequences.FixableNames),
 	}
 
 	if !sequences.IsAnyUsed { // for example a lookup table that a migration has filled with fixed ids
-		f.Severity, f.StopsCustomers, f.Summary = ops.Warning, false, "inserts would fail"+reason
+		f.Severity = ops.Warning
+		f.Summary = "inserts would fail" + reason
 		f.Why = "The sequence is behind its table, but no INSERT has used it yet."
 	}
 	return f

@@ -37,8 +37,12 @@ func TestStatusFindsLaggingSequencesAndMissingPartitions(t *testing.T) {
 			"INSERT INTO by_hand DEFAULT VALUES ON CONFLICT DO NOTHING")
 		s = readStatus(t, newTestReader(t, postgres.Database{URL: ops.Secret(url)}))
 		ids = findFinding(StatusFindings(s, s.Thresholds), NextIDsTopic)
-		if ids.Severity != ops.Critical || !ids.StopsCustomers || !strings.Contains(ids.Summary, "inserts fail") {
-			t.Fatalf("finding = %+v, want an outage after an INSERT has used the sequence shared", ids)
+		if ids.Severity != ops.Critical || ids.StopsCustomers || !strings.Contains(ids.Summary, "will fail") {
+			t.Fatalf("finding = %+v, want a critical one, but no outage, for the used sequence shared", ids)
+		}
+		s.Failures.Statements = []postgres.StoppedStatement{{}}
+		if ids = findFinding(StatusFindings(s, s.Thresholds), NextIDsTopic); !ids.StopsCustomers {
+			t.Fatalf("finding = %+v, want an outage once a statement has stopped succeeding", ids)
 		}
 
 		partitions := findFinding(StatusFindings(s, s.Thresholds), NextPartitionsTopic)

@@ -74,7 +74,14 @@ var warningTopics = []ops.Topic{
 func latentRiskFindings(s postgres.Status, t postgres.Thresholds) []ops.Finding {
 	s.Thresholds = t
 	checklist := postgres.ReadinessReport{ReportHeader: s.ReportHeader, LatentRisks: s.LatentRisks}
-	return ops.Filter(ReadinessFindings(checklist, s.At), isShownInStatus)
+	findings := ops.Filter(ReadinessFindings(checklist, s.At), isShownInStatus)
+	for i, f := range findings {
+		// An import with its own ids leaves a sequence behind without any failure.
+		if f.Topic == NextIDsTopic && f.Severity == ops.Critical {
+			findings[i].StopsCustomers = len(s.Failures.Statements) > 0
+		}
+	}
+	return findings
 }
 
 func isShownInStatus(f ops.Finding) bool {
