@@ -29,6 +29,8 @@ const (
 	followUpTimeout = 20 * time.Second
 	// maxFollowedRequests limits how many changes are checked in the same period.
 	maxFollowedRequests = 50
+	// newsLifetime includes the next tick, even if that is late.
+	newsLifetime = 2 * time.Minute
 )
 
 // followUpOnRequests does the work that stored requests cause after their creation or their end.
@@ -112,13 +114,31 @@ func countDueChecks(r approval.Request, succeeded []approval.Request, now time.T
 	return len(ops.Filter(followUpTimes, func(after time.Duration) bool { return elapsed >= after }))
 }
 
+// hasJustRecoveredOrChanged reports whether an alarm has just recovered on a request's database, or a later request
+// has just ended there. A follow-up that warns must then not wait for its next check.
+func hasJustRecoveredOrChanged(r approval.Request, succeeded []approval.Request, alarms alarm.State) bool {
+	since := alarms.ReadAt.Add(-newsLifetime)
+	for _, incident := range slices.Concat(alarms.Open, alarms.RecentlyEnded) {
+		for _, a := range incident.RecoveredAlarms() {
+			if a.Database == r.Target.Database && a.GoodSince.After(since) {
+				return true
+			}
+		}
+	}
+	return slices.ContainsFunc(succeeded, func(other approval.Request) bool {
+		isLater := other.Target == r.Target && other.EndedAt.After(r.EndedAt)
+		return isLater && other.EndedAt.After(since) && incidents.NeedsFollowUp(other)
+	})
+}
+
 // checkAfterChangeAndUpdateCard checks one change if it is time.
 func (s *Scheduler) checkAfterChangeAndUpdateCard(
 	ctx context.Context, state StateDB, r approval.Request,
 	history incidents.ChangeHistory, changes []incidents.DatabaseChange, alarms alarm.State,
 ) error {
 	dueCount := countDueChecks(r, history.Succeeded, alarms.ReadAt)
-	if dueCount == 0 {
+	hasNews := hasJustRecoveredOrChanged(r, history.Succeeded, alarms)
+	if dueCount == 0 && !hasNews {
 		return nil
 	}
 	card, err := state.FindCard(ctx, r.ID)
@@ -126,9 +146,11 @@ func (s *Scheduler) checkAfterChangeAndUpdateCard(
 		return nil
 	}
 	supplement := bot.ParseCardSupplement(card.Body)
-	if err != nil || supplement.CheckCount >= dueCount {
+	mayBeOutdated := hasNews && supplement.Section.Severity >= ops.Warning
+	if err != nil || (supplement.CheckCount >= dueCount && !mayBeOutdated) {
 		return err
 	}
+	dueCount = max(dueCount, supplement.CheckCount)
 	if err := history.ReadRecords(ctx, state, r.Target.Database); err != nil {
 		return err
 	}

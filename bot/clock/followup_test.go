@@ -257,3 +257,26 @@ func TestDeploymentsHeldBackAfterRollbackAreReportedInOneMessage(t *testing.T) {
 		n.restart()
 	}
 }
+
+func TestRedFollowUpIsCheckedAgainWhenAnAlarmRecovers(t *testing.T) {
+	for _, recoversAfter := range []time.Duration{12 * minute, 70 * minute} {
+		n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
+		section := answer.Section{Title: "Since then", Severity: ops.Critical}
+		n.FollowUp = func(context.Context, approval.Request, alarm.State) (incidents.FollowUp, bool) {
+			return incidents.FollowUp{CardSection: section}, true
+		}
+		id := n.addFinishedMigration(t, "first")
+		n.advanceAndTick(t, 10*minute)
+
+		n.now = n.now.Add(recoversAfter - 10*minute)
+		section.Severity = ops.Warning
+		recovered := alarm.Alarm{GoodSince: new(n.now), IsOver: true}
+		recovered.Database = orders.Database
+		n.alarms.RecentlyEnded = []alarm.Incident{{Alarms: []alarm.Alarm{recovered}}}
+		n.advanceAndTick(t, minute)
+
+		if got := bot.ParseCardSupplement(n.supplements[id]).Section.Severity; got != ops.Warning {
+			t.Errorf("card after a recovery at %s = %s, want the new result", recoversAfter, got)
+		}
+	}
+}

@@ -17,6 +17,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/watched"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/load"
 	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/toolhistory"
@@ -112,7 +113,8 @@ func TestWatchedMigrationExplainsOnlyWhatFollowsIt(t *testing.T) {
 		found, err := tools.CheckBackups(t.Context(), "orders", stored, nil)
 		testkit.FailOnError(t, err)
 
-		change, _ := incidents.NewChangeFinder(noRequests{}, n.fakeStateDB, ReleaseRecords{})(t.Context(), "orders", at)
+		findChange := incidents.NewChangeFinder(noRequests{}, n.fakeStateDB, ReleaseRecords{})
+		change, _ := findChange(t.Context(), "orders", at, load.SeenMigration{})
 		for place, text := range map[string]string{
 			"loss":              found[0].Summary,
 			"error":             app.FindCauses([]releases.CustomerError{{FirstAt: at}})[0].DescribeCause().String(),

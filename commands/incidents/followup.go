@@ -19,6 +19,7 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/platform/sentry"
 	"github.com/dbbot/dbbot/ops/postgres/checks"
+	"github.com/dbbot/dbbot/ops/postgres/load"
 	"github.com/dbbot/dbbot/ops/problem"
 )
 
@@ -49,6 +50,7 @@ type changeEffects struct {
 	readings readingComparison
 	failure  ops.Finding // of statements; zero if an alarm or the readings say the same
 	alarms   []alarm.Alarm
+	past     []answer.Text // about the problems that have ended
 	schema   releases.SchemaHistory
 
 	hasBrokenStatement bool // PostgreSQL's error names what the request has dropped; checked only after a later change
@@ -105,9 +107,10 @@ func (t Tools) FindProblemsSinceChange(
 		return a.mayHaveCausedProblem(cmp.Or(found.Since, found.FirstSeenAt), found.Topic)
 	})
 	if a.mayHaveCausedProblem(failure.Since, failure.ID) {
-		a.addFailure(failure.Finding)
+		a.addFailure(failure)
 	}
-	if !a.readings.isComplete && !a.hasFailures() && len(a.apps)+len(a.alarms) == 0 {
+	a.separateEnded(failure)
+	if !a.readings.isComplete && !a.hasFailures() && len(a.apps)+len(a.alarms)+len(a.past) == 0 {
 		return f, false
 	}
 	return a.buildFollowUp(), true
@@ -129,6 +132,9 @@ func (c changeEffects) explainsIssue(i sentry.Issue) bool {
 
 // mayHaveCausedProblem is the same rule for a problem of the database that began after the change.
 func (c changeEffects) mayHaveCausedProblem(since time.Time, topicID string) bool {
+	if since.After(c.request.EndedAt.Add(2 * FollowUpDuration)) { // a recovery can cause a later check
+		return false
+	}
 	return !c.next.precedes(since) || (c.hasBrokenStatement && topicID == checks.FailingStatementsTopic.ID)
 }
 
@@ -139,15 +145,17 @@ func (c changeEffects) isProvenCause() bool {
 }
 
 // addFailure keeps one description of failing statements: an alarm, or else the one that names a statement.
-func (c *changeEffects) addFailure(failure ops.Finding) {
+func (c *changeEffects) addFailure(failure load.Failure) {
 	namesStatement := failure.Topic == checks.FailingStatementsTopic
-	hasAlarm := slices.ContainsFunc(c.alarms, func(a alarm.Alarm) bool { return a.IsShownBy(failure) })
+	hasAlarm := slices.ContainsFunc(c.alarms, func(a alarm.Alarm) bool {
+		return a.IsShownBy(failure.Finding) && (a.GoodSince == nil || a.GoodSince.After(failure.Since))
+	})
 
 	if namesStatement {
 		c.readings.rollbacks = ""
 	}
 	if !hasAlarm && c.readings.rollbacks == "" {
-		c.failure = failure
+		c.failure = failure.Finding
 	}
 }
 
@@ -246,6 +254,10 @@ func (c changeEffects) buildFollowUp() FollowUp {
 	} else if c.readings.isComplete {
 		normal = append(normal, "the database got no worse")
 	}
+	if len(problems) == 0 && len(c.past) > 0 {
+		return c.buildRecovery(card)
+	}
+	thread.AddParagraph(ops.NoSeverity, c.past...)
 	if len(problems) == 0 {
 		card.Summary = c.addCheckedPeriod(strings.Join(normal, ", "))
 		return FollowUp{CardSection: card}

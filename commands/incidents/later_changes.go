@@ -22,7 +22,7 @@ type LaterChange struct {
 	At   time.Time // from when it may have had an effect
 
 	mayHaveUnknownPredecessors bool // releases that dbbot has no record of may lie between the request and At
-	preventsUndo               bool // this change or a later one is a migration
+	preventsUndo               bool // this change or a later one is a migration or an undo
 }
 
 // precedes reports whether the change may have caused what began at a time. Sentry reports whole seconds.
@@ -61,14 +61,16 @@ func (ch *ChangeHistory) FindNextChange(r approval.Request) LaterChange {
 	next.mayHaveUnknownPredecessors = slices.ContainsFunc(later, func(c LaterChange) bool {
 		return c.mayHaveUnknownPredecessors
 	})
-	next.preventsUndo = hasLaterMigration(r, ch.Succeeded)
+	next.preventsUndo = isUndoOutdated(r, ch.Succeeded)
 	return next
 }
 
-func hasLaterMigration(r approval.Request, succeeded []approval.Request) bool {
+// isUndoOutdated reports whether a migration or an undo has followed a request.
+func isUndoOutdated(r approval.Request, succeeded []approval.Request) bool {
 	return slices.ContainsFunc(succeeded, func(other approval.Request) bool {
 		isLater := other.Target == r.Target && other.EndedAt.After(r.EndedAt)
-		return isLater && command.EffectOf(other) == command.RunsMigrations
+		isUndo := other.Command == command.UndoInfo.Path
+		return isLater && (isUndo || command.EffectOf(other) == command.RunsMigrations)
 	})
 }
 

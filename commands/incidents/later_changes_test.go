@@ -283,7 +283,7 @@ func TestAlarmOffersNoUndoAfterALaterRelease(t *testing.T) {
 	findChange := incidents.NewChangeFinder(listedRequests{list: []approval.Request{r}}, nil, releases)
 
 	for minute, want := range map[int]string{3: "request #12", 5: "release bbbbbbb, which followed request #12"} {
-		got, undo := findChange(t.Context(), "orders", afterNoon(minute))
+		got, undo := findChange(t.Context(), "orders", afterNoon(minute), noMigration)
 		if got != want || (undo != nil) != (minute == 3) {
 			t.Errorf("change before minute %d = %q, %+v, want %q", minute, got, undo, want)
 		}

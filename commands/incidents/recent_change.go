@@ -22,20 +22,31 @@ type ReleaseLister interface {
 	ListRecentReleases(ctx context.Context, now time.Time) ([]DatabaseChange, error)
 }
 
-// NewChangeFinder finds the last change that dbbot has made, or else a migration of a watched tool. It offers the undo
-// of a request only if nothing has followed it. It returns nil without a reader.
+// NewChangeFinder finds the last change that dbbot has made, or a newer migration of another program. It offers the
+// undo of a request only if nothing has followed it. It returns nil without a reader.
 func NewChangeFinder(reader requests.RequestReader, records task.Store, releases ReleaseLister) load.ChangeFinder {
 	if reader == nil {
 		return nil
 	}
 
-	return func(ctx context.Context, database string, before time.Time) (string, *ops.Suggestion) {
+	return func(
+		ctx context.Context, database string, before time.Time, newest load.SeenMigration,
+	) (string, *ops.Suggestion) {
 		recent, err := listRequestsShortlyBefore(ctx, reader, database, before)
 		if err != nil { // the failures are worth showing without it
 			return "", nil
 		}
-		if last := findLastChange(recent, before); last.ID != 0 {
-			return describeRequestBefore(ctx, last, before, records, releases)
+		last := findLastChange(recent, before)
+		isShortlyBefore := newest.SeenAt.After(before.Add(-maxDelayAfterChange)) && newest.AbsentAt.Before(before)
+		if newest.Name != "" && isShortlyBefore && newest.AbsentAt.After(last.EndedAt) {
+			return "the migration to " + ops.PrintableName(newest.Name), nil
+		}
+		if last.ID != 0 {
+			name, undo := describeRequestBefore(ctx, last, before, records, releases)
+			if isUndoOutdated(last, recent) {
+				undo = nil
+			}
+			return name, undo
 		}
 
 		record, err := watched.ReadRecord(ctx, records, database)

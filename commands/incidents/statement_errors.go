@@ -61,7 +61,7 @@ func (t Tools) blameByError(ctx context.Context, target ops.Target, failures *po
 
 	failures.Change = "request " + cause.ID.String()
 	failures.Undo = nil
-	if !hasLaterMigration(cause, recent) {
+	if !isUndoOutdated(cause, recent) {
 		failures.Undo = requests.SuggestUndo(cause)
 	}
 }

@@ -36,7 +36,7 @@ func TestFollowUpAndAlarmOfferUndoOfBlamedMigration(t *testing.T) {
 		refused := postgres.StatementCheck{Query: "SELECT 1", Error: "division by zero"}
 		status.Failures.Statements = []postgres.StoppedStatement{{StatementCheck: refused}}
 		findChange := incidents.NewChangeFinder(listedRequests{list: []approval.Request{r}}, nil, listedReleases{})
-		status.Failures.Change, status.Failures.Undo = findChange(t.Context(), "orders", later)
+		status.Failures.Change, status.Failures.Undo = findChange(t.Context(), "orders", later, noMigration)
 		failing, _ := ops.Find(s.Tools.ObserveStatus(status), func(p problem.Problem) bool {
 			return p.Kind == problem.StatementsFailing
 		})

@@ -175,6 +175,9 @@ func (e *evaluator) updateAlarm(open *openAlarm, observation problem.Problem) {
 			observation = observation.KeepSeverity(open.Problem)
 		}
 		e.showNewSeverity(open, observation)
+		if open.Suggestion != nil && observation.Suggestion == nil { // its button must go at once
+			e.markIncidentChanged(open.incident.ID)
+		}
 		observation.Since = open.Since
 		open.Problem, open.LastSeenAt, open.GoodSince = observation, e.now, nil
 		return

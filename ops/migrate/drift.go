@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -54,6 +55,16 @@ type Position struct {
 func (h History) Position() Position {
 	rows := ops.Filter(h.Rows, func(row HistoryRow) bool { return row.RolledBack == nil })
 	return Position{Version: MigrationSet{Tool: h.Tool}.CompareWith(h).CurrentVersion, Count: len(rows) + len(h.Prisma8.Ledger)}
+}
+
+// ListAppliedNames has the order of the rows. It gives the version of a migration whose name the tool does not store.
+func (h History) ListAppliedNames() (names []string) {
+	for _, row := range h.Rows {
+		if row.RolledBack == nil && !row.IsUndone {
+			names = append(names, cmp.Or(row.Name, row.Version))
+		}
+	}
+	return append(names, ops.Map(h.Prisma8.Ledger, func(row Prisma8LedgerRow) string { return row.Name })...)
 }
 
 // ToState returns the position as a history whose entries are only counted.

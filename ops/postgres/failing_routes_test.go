@@ -141,7 +141,7 @@ func newRouteApp(t *testing.T, server *privateserver.Cluster, incident routeInci
 	reader := postgres.NewTestReader(t, postgres.Database{URL: ops.Secret(readerURL), MigrateURL: ops.Secret(ownerURL)})
 	postgres.SetClock(reader, func() time.Time { return time.Unix(60*app.minutes.Load(), 0) })
 	app.meter = load.NewMeter(reader, nil)
-	app.meter.FindChange = func(context.Context, string, time.Time) (string, *ops.Suggestion) {
+	app.meter.FindChange = func(context.Context, string, time.Time, load.SeenMigration) (string, *ops.Suggestion) {
 		return "request #12", nil
 	}
 

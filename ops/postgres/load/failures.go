@@ -25,18 +25,49 @@ const (
 
 // ChangeFinder returns the name of the last change before a time, or an empty string if none was shortly before.
 // undo is nil unless dbbot can take that change back.
-type ChangeFinder func(ctx context.Context, database string, before time.Time) (name string, undo *ops.Suggestion)
+type ChangeFinder func(
+	ctx context.Context, database string, before time.Time, newest SeenMigration,
+) (name string, undo *ops.Suggestion)
+
+// SeenMigration has appeared in the history between two statuses, whoever has run it.
+type SeenMigration struct {
+	Name             string // empty if none has appeared
+	AbsentAt, SeenAt time.Time
+}
 
 // Failure is a finding about failing statements or transactions, which may be over.
 type Failure struct {
 	ops.Finding
-	Since time.Time
+	Since  time.Time
+	IsOver bool // the last status has not shown it
 }
 
 // failureRecord is what a Meter remembers about the failures on one database.
 type failureRecord struct {
 	checks map[int64]datedCheck // by the id of the statement
 	last   Failure
+
+	migrations       []string
+	migrationsReadAt time.Time
+	newest           SeenMigration
+}
+
+// noteMigrations ignores a status that is older than the last one.
+func (fr *failureRecord) noteMigrations(status postgres.Status) {
+	history, isRead := status.MigrationHistory.Value.(interface{ ListAppliedNames() []string })
+	if !isRead || status.MigrationHistory.Fault != nil || !status.At.After(fr.migrationsReadAt) {
+		return
+	}
+
+	names := history.ListAppliedNames()
+	if !fr.migrationsReadAt.IsZero() && !slices.Equal(names, fr.migrations) {
+		fr.newest = SeenMigration{AbsentAt: fr.migrationsReadAt, SeenAt: status.At}
+		if added := ops.Subtract(names, fr.migrations); len(added) > 0 {
+			fr.newest.Name = added[len(added)-1]
+		}
+	}
+	fr.migrations = names
+	fr.migrationsReadAt = status.At
 }
 
 type datedCheck struct {
@@ -78,6 +109,7 @@ func (m *Meter) completeFailures(ctx context.Context, status *postgres.Status, c
 	}
 
 	database, failures := status.Target.Database, &status.Failures
+	m.failures.update(database, func(record *failureRecord) { record.noteMigrations(*status) })
 	if failures.Transactions.IsUnusual(status.Thresholds) {
 		failures.Transactions.DailyPercent = m.readHistory(ctx, database).UsualRollbackPercent()
 	}
@@ -91,6 +123,9 @@ func (m *Meter) completeFailures(ctx context.Context, status *postgres.Status, c
 
 	last := Failure{Finding: checks.CheckFailures(*failures, status.Thresholds), Since: failures.FindBeginning()}
 	if last.Severity == ops.OK {
+		if status.Counters.Fault == nil {
+			m.failures.update(database, func(record *failureRecord) { record.last.IsOver = true })
+		}
 		return
 	}
 	m.failures.update(database, func(record *failureRecord) { record.last = last })
@@ -98,7 +133,7 @@ func (m *Meter) completeFailures(ctx context.Context, status *postgres.Status, c
 	if m.FindChange != nil {
 		ctx, cancel := context.WithTimeout(ctx, historyTimeout)
 		defer cancel()
-		failures.Change, failures.Undo = m.FindChange(ctx, database, last.Since)
+		failures.Change, failures.Undo = m.FindChange(ctx, database, last.Since, m.failures.get(database).newest)
 	}
 }
 
