@@ -42,6 +42,7 @@ type interaction struct {
 	builds buildCheck // only for an approval
 
 	sendWaitingMessage sendFunc       // nil for terminals and agents, which simply wait
+	hasWaited          bool           // a waiting message was sent
 	canSendFiles       bool           // the person has asked a question in Slack, and gets a private answer
 	exportsTables      bool           // the person has asked for the long tables of an answer as files
 	waitingMessage     *chat.Location // the next reply replaces it; nil if none was sent, or if Slack cannot replace it

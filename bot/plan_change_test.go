@@ -33,6 +33,9 @@ func TestLongPlanIsAnnouncedAndContinuesUntilItsLimit(t *testing.T) {
 			if strings.HasPrefix(reply, stillPlanning) != want.isAnnounced || isRequested != want.isRequested || hasTimedOut == isRequested {
 				t.Errorf("a plan of %s: reply = %q, requested: %t; want %+v", duration, reply, isRequested, want)
 			}
+			if strings.HasSuffix(reply, planningReply) {
+				t.Errorf("a plan of %s: reply = %q, want that the result follows", duration, reply)
+			}
 		})
 	}
 }

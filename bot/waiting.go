@@ -25,6 +25,8 @@ const (
 
 	// WaitingText begins a sentence of every message that a complete answer follows.
 	WaitingText = "dbbot is still"
+	// PostedText ends the reply that follows such a message if the answer is a card.
+	PostedText = "is posted."
 )
 
 // showProgress is the one way in which dbbot lets people wait: after waitingDelay they see the reports that partial has,
@@ -61,7 +63,7 @@ func (i *interaction) sendWaitingMessages(ctx context.Context, partial *command.
 	select {
 	case <-partial.HasReport():
 	default:
-		i.sendView(i.sendWaitingMessage, answer.View{Lead: waitingText})
+		i.hasWaited = i.sendView(i.sendWaitingMessage, answer.View{Lead: waitingText})
 		select {
 		case <-partial.HasReport():
 		case <-ctx.Done():

@@ -190,7 +190,8 @@ func (l *Listener) handleEvent(event, data string) {
 	// Checkpoints appear at their own time, whatever the conversation is about.
 	case strings.Contains(h.ShownText(), "dbbot-checkpoint-v1"):
 	case strings.Contains(h.ShownText(), clock.CheckpointThreadText):
-	// It comes first if the database is distant or the machine is busy.
+	// These come only if the database is distant or the machine is busy.
+	case strings.HasSuffix(h.ShownText(), bot.PostedText):
 	case strings.Contains(h.ShownText(), bot.WaitingText):
 		if event == "message" {
 			l.waitingMessages.Store(h.Message.TS, true)
