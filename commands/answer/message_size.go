@@ -27,12 +27,8 @@ func TruncateForMessage(v View) (short View, fullTextIfTruncated string) {
 	short = v
 	short.Parts = nil
 	for i, part := range v.Parts {
-		if i == MaxMessageParts {
-			hint := fmt.Sprintf("… %s in the file in the thread", ops.FormatCount(len(v.Parts)-i, "more part"))
-			short.Parts, isTruncated = append(short.Parts, Part{Section: &Section{
-				ID: "more_parts", Summary: PlainText(hint),
-			}}), true
-			break
+		if i >= MaxMessageParts && (part.Section == nil || !part.Section.IsEssential) {
+			continue
 		}
 		switch {
 		case part.Section != nil && len(part.Section.Lines) > maxSectionLines:
@@ -49,6 +45,11 @@ func TruncateForMessage(v View) (short View, fullTextIfTruncated string) {
 			part.Table, isTruncated = part.Table.TruncateRows(maxMessageRows, "; all are in the file in the thread"), true
 		}
 		short.Parts = append(short.Parts, part)
+	}
+	if count := len(v.Parts) - len(short.Parts); count > 0 {
+		hint := fmt.Sprintf("… %s in the file in the thread", ops.FormatCount(count, "more part"))
+		short.AddSection(Section{ID: "more_parts", Summary: PlainText(hint)})
+		isTruncated = true
 	}
 	fullText := v.FormatText()
 	if isTruncated || utf8.RuneCountInString(fullText) > maxMessageRunes {

@@ -3,6 +3,7 @@ package answer
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/dbbot/dbbot/ops"
 )
@@ -30,6 +31,26 @@ func Paragraph(severity ops.Severity, lines ...Text) *Section {
 		section.Summary, section.Lines = lines[0], lines[1:]
 	}
 	return section
+}
+
+// FormatForecast returns the beginning of a plan's title: "Loses data, blocks writes to orders: ". It may be empty.
+func FormatForecast(parts []Part) string {
+	var harms []string
+	for _, part := range parts {
+		if s := part.Section; s != nil && s.Forecast != "" && !slices.Contains(harms, s.Forecast) {
+			harms = append(harms, s.Forecast)
+		}
+	}
+	if len(harms) == 0 {
+		return ""
+	}
+	return Capitalize(strings.Join(harms, ", ")) + ": "
+}
+
+// SetForecast replaces the beginning of a plan's title.
+func (v *View) SetForecast(forecast string) {
+	v.Title = forecast + strings.TrimPrefix(v.Title, v.Forecast)
+	v.Forecast = forecast
 }
 
 // AddToBothLevels adds a section to the details, and its text and buttons as a paragraph to the short answer.

@@ -115,6 +115,8 @@ type Section struct {
 	MergedIDs []string `json:",omitempty"` // of the sections that were merged into this one
 	// Subject identifies the harm in a paragraph of a plan, so that a later rehearsal can replace it. It may be empty.
 	Subject string `json:",omitempty"`
+	// Forecast is that harm in the words of a title, if it is among the worst: "loses data". See FormatForecast.
+	Forecast string `json:",omitempty"`
 
 	Title      string
 	Severity   ops.Severity `json:"Verdict"`
@@ -124,6 +126,7 @@ type Section struct {
 	OnlyInFull bool     `json:"Proof,omitempty"` // shown only with all details
 
 	IsParagraph bool   `json:",omitempty"` // see Paragraph
+	IsEssential bool   `json:",omitempty"` // a message keeps it, also if it has too many parts
 	IsAside     bool   `json:"-"`          // it is about something else, so its severity is no part of the verdict
 	Database    string `json:"-"`          // in an answer about several databases, the one that this section is about
 

@@ -23,7 +23,7 @@ func (a AppDeployments) MigratedBuildSection(commit string) (section answer.Sect
 	var state string
 	switch {
 	case build.ID == live.ID:
-		state = "is live."
+		state = "was live already."
 	case build.WasLive, !build.CreatedAt.After(live.CreatedAt):
 		return section, false
 	case !build.State.CanGoLive():
@@ -33,12 +33,8 @@ func (a AppDeployments) MigratedBuildSection(commit string) (section answer.Sect
 	case !a.Production.DeploysAutomatically:
 		section.Severity, state = ops.Warning, "goes live only when someone promotes it."
 		section.Buttons = []answer.Button{CallButton(DeployPromoteInfo.AppCall(a.App.Name))}
-	case build.CreatedAt.Before(a.Production.LastChange.At): // a person may have to decide, and then a notice says so
+	default: // it stays true after the release has gone live
 		state = "no longer waits for migrations."
-	case build.State.IsBuilding():
-		state = "goes live when its build is ready."
-	default:
-		state = "goes live next."
 	}
 
 	section.Summary = answer.PlainText(a.App.formatRelease(build) + " " + state)

@@ -19,14 +19,17 @@ func TestOutcomeSaysWhatHappensToWaitingRelease(t *testing.T) {
 		severity ops.Severity
 		buttons  int
 	}{
-		"ready": {change: func(*vercel.Deployment, *vercel.Production) {}, want: prefix + "goes live next."},
+		"ready": {
+			change: func(*vercel.Deployment, *vercel.Production) {},
+			want:   prefix + "no longer waits for migrations.",
+		},
 		"building": {
 			change: func(b *vercel.Deployment, _ *vercel.Production) { b.State = "BUILDING" },
-			want:   prefix + "goes live when its build is ready.",
+			want:   prefix + "no longer waits for migrations.",
 		},
 		"already released": {
 			change: func(b *vercel.Deployment, p *vercel.Production) { p.LiveDeployment = b.ID },
-			want:   prefix + "is live.",
+			want:   prefix + "was live already.",
 		},
 		"failed": {
 			change: func(b *vercel.Deployment, _ *vercel.Production) { b.State = vercel.Failed },

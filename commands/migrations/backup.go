@@ -315,19 +315,17 @@ func (r recoveryPoint) describeMissingTest() string {
 	return " (not verified)"
 }
 
-// addRecoverySection adds buttons to the result of a migration, with which people can look at the earlier data or restore it.
+// addRecoverySection lets people look at the data from before a change. The card of that copy offers to restore it.
 func (r recoveryPoint) addRecoverySection(view answer.View, alias string) answer.View {
 	view.Notes = append(view.Notes, r.backupNotes()...)
 	section := answer.Section{
 		ID: "restore_point", Title: "Restore point", Severity: ops.OK,
 		Summary: answer.Textf("the backup %v%s", backups.LiteralBackupID(r.taken.ID), r.describeMissingTest()),
 	}
-	path, point := command.RestoreOverInfo.Path, string(r.taken.ID)
-	warning := "The live database loses all changes since this backup."
+	point := string(r.taken.ID)
 	switch {
 	case r.past.Service != "":
-		path, point = command.RewindLiveInfo.Path, cmp.Or(r.restorePoint.Name, answer.FormatExactTime(r.restorePoint.At))
-		warning = command.DataLossWarning(r.restorePoint.At)
+		point = cmp.Or(r.restorePoint.Name, answer.FormatExactTime(r.restorePoint.At))
 		section.Summary = append(backups.DescribePoint(r.restorePoint), answer.Span{Text: ", at " + r.past.Service})
 		if !r.restorePoint.ExpiresAt.IsZero() {
 			section.Lines = []answer.Text{answer.Textf("It is kept until %v.", answer.MomentSpan(r.restorePoint.ExpiresAt))}
@@ -338,10 +336,9 @@ func (r recoveryPoint) addRecoverySection(view answer.View, alias string) answer
 	if r.past.NoCopyReason == "" {
 		look := command.RewindLookInfo.Call(point, alias)
 		section.Buttons = append(section.Buttons, answer.Button{Name: command.ViewPastDataButtonName, Call: look})
-	}
-	if r.past.NoRestoreReason == "" {
-		section.Buttons = append(section.Buttons,
-			command.RestoreDataButton(command.FindInfo(path).Call(point, alias), warning))
+	} else if r.past.NoRestoreReason == "" {
+		restore := "/db " + command.FormatCall(command.RewindLiveInfo.Call(point, alias))
+		section.Lines = append(section.Lines, answer.Textf("To go back to it: %v", answer.LiteralSpan(restore)))
 	}
 	view.AddSection(section)
 	if view.Short != nil {

@@ -3,6 +3,7 @@ package migrations_test
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/review/rehearse"
+	"github.com/dbbot/dbbot/ops/testkit/tasktest"
 )
 
 const addGiftNote = "ALTER TABLE orders ADD COLUMN gift_note text;"
@@ -65,6 +67,7 @@ func runRequest(t *testing.T, s *MigrationFixture, line string) approval.Request
 
 func finishRequest(t *testing.T, s *MigrationFixture, line string, r approval.Request) approval.Request {
 	t.Helper()
+	r.State = approval.Running
 	outcome, err := s.ParseChange(t, line).Run(t.Context(), r, r.Plan, IgnoreProgress)
 	if err != nil {
 		MarkEnded(approval.Failed, ops.ErrorMessageWithHint(err, ""))(&r)
@@ -127,7 +130,8 @@ func TestSQLThatCardLacksIsInFileBeforeApproval(t *testing.T) {
 		if !requests.NeedsPlanFile(r) || !strings.Contains(reply.FileText, last) {
 			t.Errorf("%s: needs a file = %t, want a file with the last statement", name, requests.NeedsPlanFile(r))
 		}
-		if got, want := requests.PlanTitle(r), "Drop table orders"; got != want {
+		const want = "Loses data: Drop table orders"
+		if got := requests.PlanTitle(r); got != want {
 			t.Errorf("%s: title = %q, want %q", name, got, want)
 		}
 	}
@@ -186,7 +190,7 @@ func TestCardRepeatsOnlyPrismaWarningsThatLinterHasNotChecked(t *testing.T) {
 }
 
 func TestCardOfNewDatabaseHasNoWarningsOfPrisma(t *testing.T) {
-	const warning = "/*\n  Warnings:\n\n  - You are about to drop the column `title` on the `notes` table.\n*/\n"
+	const warning = "/*\n  Warnings:\n\n  - The primary key for the `notes` table will be changed.\n*/\n"
 	const sql = "CREATE TABLE notes (id bigint PRIMARY KEY, title text); ALTER TABLE notes DROP COLUMN title;"
 
 	for _, hasTables := range []bool{false, true} {
@@ -249,5 +253,21 @@ func TestShortPlanCountsWarningsThatItLeavesOut(t *testing.T) {
 	plan := newCardFixture(t, sql.String()).Plan(t, "migrate up orders").View.Short.FormatText()
 	if want := "and 3 more, in the details"; !strings.Contains(plan, want) {
 		t.Errorf("got\n%s\nwant %q", plan, want)
+	}
+}
+
+func TestCardWithManyWarningsStillSaysWhetherItCanBeUndone(t *testing.T) {
+	s := newTriedCardFixture(t, addGiftNote)
+	s.Tools.TaskRecords = &tasktest.MemoryStore{}
+	r := planRequest(t, s, "migrate up orders")
+
+	plan, _ := answer.ParseView(r.PlanView)
+	warning := answer.Part{Section: answer.Paragraph(ops.Warning, answer.PlainText("A warning."))}
+	plan.Short.Parts = append(slices.Repeat([]answer.Part{warning}, answer.MaxMessageParts), plan.Short.Parts...)
+	r.PlanView = MarshalView(plan)
+
+	card := requests.CardView(r, requests.CardFacts{}).FormatText()
+	if !strings.Contains(card, "No Undo") || !strings.Contains(card, "more parts") {
+		t.Errorf("got\n%s\nwant a shortened card with the line about Undo", card)
 	}
 }

@@ -97,6 +97,7 @@ func (m migrationPreview) blockedTablesParagraph() *answer.Section {
 	heldLocks := ops.Filter(m.Harms, func(h harm.Harm) bool { return h.Finding.Rule == lint.LockHeldRule })
 	paragraph := answer.Paragraph(harm.List(heldLocks).WorstLevel(), lines...)
 	paragraph.ID = requests.EstimateSectionID
+	paragraph.Forecast = m.forecastTableLock()
 	return paragraph
 }
 
@@ -104,7 +105,7 @@ func (m migrationPreview) blockedTablesParagraph() *answer.Section {
 func (m migrationPreview) listBlockedTables(step, first, end int) (tables []blockedTable) {
 	for i := first; i < end; i++ {
 		statement := m.steps[step].Script.Statements[i]
-		for _, lock := range m.WorkByStep[step][i].Locks {
+		for _, lock := range slices.Concat(m.WorkByStep[step][i].SavingLocks, m.WorkByStep[step][i].Locks) {
 			n := slices.IndexFunc(tables, func(t blockedTable) bool { return t.lock.Relation == lock.Relation })
 			if n >= 0 {
 				tables[n].lock.Mode = locking.StrongerMode(tables[n].lock.Mode, lock.Mode)

@@ -36,6 +36,7 @@ func (m migrationPreview) harmParagraphs(asker command.Asker) (paragraphs []*ans
 
 		paragraph := paragraphs[len(paragraphs)-1]
 		paragraph.Lines = append(paragraph.Lines, m.describeHarm(h)...)
+		paragraph.Forecast = cmp.Or(paragraph.Forecast, m.forecastHarm(h))
 		if h.Kind == harm.Fails {
 			paragraph.Subject += formatFailureSubject(h.Finding.Step, h.Finding.Statement)
 		}
@@ -120,7 +121,8 @@ func (m migrationPreview) describeCertaintyOfLoss() string {
 
 // dataLossParagraph lists all losses. It has the colour of the plan, so that a card never shows them without one.
 func (m migrationPreview) dataLossParagraph() *answer.Section {
-	lines := ops.Map(m.Harms.OfKind(harm.LosesData), func(h harm.Harm) answer.Text {
+	losses := m.Harms.OfKind(harm.LosesData)
+	lines := ops.Map(losses, func(h harm.Harm) answer.Text {
 		f := h.Finding
 		if _, hasSize := m.Facts.Tables[f.Table]; hasSize && f.Rule == "change-without-where" {
 			f.Message = strings.TrimSuffix(f.Message, ".") + " (" + m.Facts.TableWithPartitions(f.Table).Size() + ")."
@@ -129,5 +131,7 @@ func (m migrationPreview) dataLossParagraph() *answer.Section {
 	})
 
 	lines[0] = answer.Figure(m.describeCertaintyOfLoss(), lines[0])
-	return answer.Paragraph(m.severity(), answer.TruncateLines(maxShownLosses, lines, moreInDetails)...)
+	paragraph := answer.Paragraph(m.severity(), answer.TruncateLines(maxShownLosses, lines, moreInDetails)...)
+	paragraph.Forecast = m.forecastHarm(harm.Harm{Kind: harm.LosesData, Level: losses.WorstLevel()})
+	return paragraph
 }

@@ -14,23 +14,19 @@ import (
 	"github.com/dbbot/dbbot/ops/review/compare"
 )
 
-// findLastWarning returns the first warning of a card if it stands below the SQL and the question to the approvers.
-func findLastWarning(card answer.View) string {
+// findFirstWarning returns the first warning of a card if it stands below the SQL and the question to the approvers.
+func findFirstWarning(card answer.View) string {
 	isWarning := func(p answer.Part) bool { return p.Section != nil && p.Section.Severity >= ops.Warning }
-	first := slices.IndexFunc(card.Parts, isWarning)
-	if first < 0 {
+	switch slices.IndexFunc(card.Parts, isWarning) {
+	case -1:
 		return ""
+	case 0:
+		return card.Parts[0].Section.Summary.String()
 	}
-
-	end := answer.View{Parts: card.Parts[first:]}
-	hasSQL := slices.ContainsFunc(end.Parts, func(p answer.Part) bool { return p.Code != nil })
-	if hasSQL || strings.Contains(end.FormatText(), "decide") {
-		return "a warning above the end"
-	}
-	return card.Parts[first].Section.Summary.String()
+	return "a warning below the beginning"
 }
 
-func TestOfferAndRequestEndWithHarmAndHaveNoGreenButton(t *testing.T) {
+func TestOfferAndRequestBeginWithHarmAndHaveNoGreenButton(t *testing.T) {
 	for _, tt := range []struct {
 		sql, harm string
 		style     answer.ButtonStyle
@@ -66,8 +62,9 @@ func TestOfferAndRequestEndWithHarmAndHaveNoGreenButton(t *testing.T) {
 		}
 
 		for _, card := range []answer.View{offer, requests.CardView(r, requests.CardFacts{})} {
-			if findLastWarning(card) != tt.harm || tt.harm != "" && strings.Count(card.FormatText(), tt.harm) > 1 {
-				t.Errorf("got\n%s\nwant %q at the end", card.FormatText(), tt.harm)
+			isRepeated := tt.harm != "" && strings.Count(card.FormatText(), tt.harm) > 1
+			if findFirstWarning(card) != tt.harm || isRepeated {
+				t.Errorf("got\n%s\nwant %q at the beginning", card.FormatText(), tt.harm)
 			}
 		}
 	}
@@ -81,10 +78,10 @@ func TestHarmNamesAllTablesThatWaitForLongStatement(t *testing.T) {
 	s.Facts.Tables["public.orders"] = orders
 
 	card := requests.CardView(planRequest(t, s, "migrate up orders"), requests.CardFacts{})
-	_, end, _ := strings.Cut(card.FormatText(), findLastWarning(card))
+	harms := answer.View{Parts: card.Parts[:2]}.FormatText()
 	const want = "tags is blocked for reads and writes"
-	if !strings.Contains(end, want) || !strings.Contains(end, "orders is") {
-		t.Errorf("got\n%s\nwant %q at the end", card.FormatText(), want)
+	if !strings.Contains(harms, want) || !strings.Contains(harms, "orders is") {
+		t.Errorf("got\n%s\nwant %q at the beginning", card.FormatText(), want)
 	}
 }
 
@@ -112,7 +109,8 @@ func TestTitleBeginsWithStatementThatHasWorstWarning(t *testing.T) {
 		"-- dbbot:allow drop-table unused\nDROP TABLE tags;" + rewrite: "Drop table tags",
 	} {
 		s := newFixtureWithLargeOrders(t, sql)
-		if title := s.Plan(t, "migrate up orders").View.Short.Title; !strings.HasPrefix(title, want) {
+		short := s.Plan(t, "migrate up orders").View.Short
+		if title := strings.TrimPrefix(short.Title, short.Forecast); !strings.HasPrefix(title, want) {
 			t.Errorf("%s: title = %q, want %q first", sql, title, want)
 		}
 	}
@@ -206,20 +204,20 @@ func TestCardSaysOnceThatUpsertsFailWithoutKey(t *testing.T) {
 	}
 }
 
-func TestCardEndsWithProblemThatItsPlanHasNoSentenceFor(t *testing.T) {
+func TestCardBeginsWithProblemThatItsPlanHasNoSentenceFor(t *testing.T) {
 	r := planRequest(t, newCardFixture(t, addGiftNote), "migrate up orders")
 	failure := &answer.Section{Title: "On real rows", Severity: ops.Critical, Summary: answer.PlainText("it fails")}
 	card := requests.CardView(r, requests.CardFacts{Rehearsal: failure})
-	if want := "On real rows: it fails"; findLastWarning(card) != want {
-		t.Errorf("got\n%s\nwant %q at the end", card.FormatText(), want)
+	if want := "On real rows: it fails"; findFirstWarning(card) != want {
+		t.Errorf("got\n%s\nwant %q at the beginning", card.FormatText(), want)
 	}
 
 	r.PlanView = []byte(`{"Short": {"Verdict": "bad", "Harm": {"Summary": [{"Text": "This destroys data."}]}, "Parts": [
 		{"Section": {"Verdict": "bad", "IsParagraph": true, "Summary": [{"Text": "Data will be lost."}]}},
 		{"Code": {"Text": "DROP TABLE orders"}}]}}`) // as version 0.14 stored it
 	card = requests.CardView(r, requests.CardFacts{})
-	if !strings.HasPrefix(findLastWarning(card), "Data will be lost.") {
-		t.Errorf("got\n%s\nwant the loss at the end", card.FormatText())
+	if !strings.HasPrefix(findFirstWarning(card), "Data will be lost.") {
+		t.Errorf("got\n%s\nwant the loss at the beginning", card.FormatText())
 	}
 }
 

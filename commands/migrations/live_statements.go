@@ -157,6 +157,12 @@ func (m migrationPreview) uncheckedValuesSection(severity ops.Severity, restrict
 	if report := m.Rehearsal.Comparison; report != nil && report.Statements.Skipped > 0 {
 		count := ops.FormatCount(report.Statements.Skipped, "live statement")
 		lines = append(lines, answer.Textf("%s that may use the changed tables.", count))
+
+		const maxNamed = 3
+		named := ops.Map(report.Statements.KnownSkipped, func(s compare.LiveStatement) answer.Text {
+			return answer.Text{statementSpan(s)}
+		})
+		lines = append(lines, answer.TruncateLines(maxNamed, named, "and %d more")...)
 	}
 
 	section := answer.Section{ID: "unchecked_values", Title: "Not checked", Severity: severity}

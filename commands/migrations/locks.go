@@ -27,6 +27,14 @@ func (m migrationPreview) blockingLines(step int) (lines []answer.Text) {
 		if i < m.steps[step].Step.AppliedStatements { // already applied, and not run again
 			continue
 		}
+		for _, lock := range m.WorkByStep[step][i].SavingLocks {
+			if slices.ContainsFunc(m.WorkByStep[step][i].Locks, lock.IsCoveredBy) {
+				continue
+			}
+			effect := describeLockEffect(lock, m.WorkByStep[step][i].UntilCommit)
+			lines = append(lines, answer.Textf("Before line %d, saving values for Undo: %s", statement.Line, effect))
+		}
+
 		blocking := 0
 		for _, lock := range m.WorkByStep[step][i].Locks {
 			effect := describeLockEffect(lock, m.WorkByStep[step][i].UntilCommit)

@@ -78,7 +78,7 @@ func (m migrationPreview) describeRunOn(other otherDatabase) (ops.Severity, answ
 			request := approval.RequestID(undo.Request)
 			return ops.Warning, answer.Textf("has undone %v with request %s.", answer.LiteralName(name), request)
 		case hasFailed:
-			return ops.Warning, answer.Textf("has failed at %v.", answer.LiteralName(name))
+			return ops.Warning, answer.Textf("failed at %v.", answer.LiteralName(name))
 		case slices.Contains(other.status.Edited, name):
 			return ops.Warning, answer.Textf("has run another version of %v.", answer.LiteralName(name))
 		case !slices.Contains(migrate.Names(other.status.Applied), name):
@@ -89,11 +89,12 @@ func (m migrationPreview) describeRunOn(other otherDatabase) (ops.Severity, answ
 	}
 
 	files := ops.Plural(len(m.steps), "this file", "these files")
+	plannedAt := answer.MomentSpan(m.backup.now) // a card stays while the other database goes on
 	switch {
 	case len(missing) == len(m.steps):
-		return ops.NoSeverity, answer.Textf("has not applied %s.", files)
+		return ops.NoSeverity, answer.Textf("had not applied %s by %v.", files, plannedAt)
 	case len(missing) > 0:
-		return ops.NoSeverity, answer.Textf("has not applied %s.", answer.JoinNames(missing))
+		return ops.NoSeverity, answer.Textf("had not applied %s by %v.", answer.JoinNames(missing), plannedAt)
 	case len(runs) < len(m.steps):
 		return ops.OK, answer.Textf("has applied %s.", files)
 	}

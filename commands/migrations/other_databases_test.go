@@ -47,8 +47,8 @@ func TestCardForProductionSaysWhatStagingHasRun(t *testing.T) {
 	}{
 		{history(migrate.HistoryRow{Version: "4"}, run), "ran this file in 40 ms", ops.Unknown},
 		{history(migrate.HistoryRow{Version: "4"}), "has applied this file.", ops.Unknown},
-		{history(migrate.HistoryRow{Version: "3"}), "has not applied this file.", ops.Unknown},
-		{history(migrate.HistoryRow{Version: "4", Dirty: true}), "has failed at 0004_gifts.", ops.Warning},
+		{history(migrate.HistoryRow{Version: "3"}), "had not applied this file by ", ops.Unknown},
+		{history(migrate.HistoryRow{Version: "4", Dirty: true}), "failed at 0004_gifts.", ops.Warning},
 		{history(migrate.HistoryRow{Version: "4"}, otherRun), "has run another version of 0004_gifts.", ops.Warning},
 		{history(migrate.HistoryRow{Version: "3"}, run, undo), "has undone 0004_gifts with request #7.", ops.Warning},
 		{stagingMigrator{err: down}, "could not be read: staging is down.", ops.Unknown},

@@ -1,6 +1,7 @@
 package migrations
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -14,8 +15,8 @@ import (
 	"github.com/dbbot/dbbot/ops/review/lint"
 )
 
-// shortPlanView has the harms and the advice, then what changes and the SQL, and then what dbbot has checked. A card
-// moves the first part to its buttons.
+// shortPlanView has the harms and the advice, then what changes and the SQL, and then what dbbot has checked. Its title
+// begins with the worst harms.
 func (m migrationPreview) shortPlanView(r reader) *answer.View {
 	title, pastTitle := formatTitles(m.steps, m.Result)
 	if m.undo.keepsHistory {
@@ -23,8 +24,7 @@ func (m migrationPreview) shortPlanView(r reader) *answer.View {
 		title = "Return the values from before " + names
 		pastTitle = "Returned the values from before " + names
 	}
-	short := answer.NewShort(m.severity(), m.describeFailureRisk()+title)
-	short.Forecast = m.describeFailureRisk()
+	short := answer.NewShort(m.severity(), title)
 	short.NotChecked = m.listMissingEvidence()
 	short.PastTitle = pastTitle
 
@@ -43,13 +43,14 @@ func (m migrationPreview) shortPlanView(r reader) *answer.View {
 	m.addChangesAndSQL(short, r)
 
 	short.AddParagraph(ops.NoSeverity, m.describeUnusualSteps()...)
-	short.AddParagraph(ops.NoSeverity, answer.NonEmptyLines(m.describeUndo())...)
+	short.AddParagraph(ops.NoSeverity, answer.NonEmptyLines(m.describeUndo())...).IsEssential = true
 	m.addEvidence(short)
 	for _, paragraph := range slices.DeleteFunc(circumstances, isProblem) {
 		paragraph.Severity = short.NotChecked.WithdrawOK(paragraph.Severity) // its colour would be that of the card
 		short.AddSections(paragraph)
 	}
 	short.AddSections(m.untriedRowsParagraph())
+	short.SetForecast(cmp.Or(m.describeFailureRisk(), answer.FormatForecast(short.Parts)))
 
 	names := ops.Map(m.steps, func(s apply.PreparedStep) string { return s.Step.Migration.Name })
 	short.Notes = []answer.Text{answer.JoinTexts(" · ", answer.PlainText(formatNameRange(names)), commitLink(m.Set.Commit))}

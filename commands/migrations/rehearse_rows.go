@@ -162,12 +162,7 @@ func rowRehearsalSection(trace rehearse.Trace, steps []apply.PreparedStep, shows
 	section.Summary = answer.Textf("%s on the rows from %v.", ops.Duration(trace.StatementTime()), answer.MomentSpan(trace.RowsAt))
 	waits := ops.Filter(trace.TableWaits(), func(w rehearse.TableWait) bool { return w.Duration >= minNotableWait })
 	for i, wait := range waits {
-		preposition := "of"
-		if wait.Access == "writes" {
-			preposition = "to"
-		}
-
-		text := fmt.Sprintf("%s %s %s would wait %s.", answer.Capitalize(wait.Access), preposition,
+		text := fmt.Sprintf("%s %s %s would wait %s.", answer.Capitalize(wait.Access), choosePreposition(wait.Access),
 			answer.ShortName(strings.TrimPrefix(wait.Relation, "public.")), ops.Duration(wait.Duration))
 		if i == 0 {
 			section.Summary = append(section.Summary, answer.Span{Text: " " + text})
@@ -178,6 +173,7 @@ func rowRehearsalSection(trace rehearse.Trace, steps []apply.PreparedStep, shows
 
 	if len(waits) > 0 && waits[0].Duration >= minWarningWait {
 		section.Severity = ops.Warning
+		section.Forecast = formatLockForecast(waits[0].Access, waits[0].Relation, waits[0].Duration)
 	}
 	if len(waits) > 0 && trace.UnmeasuredReason != "" {
 		const note = "This is how long the locks last. Statements of the application were not measured: "
@@ -210,6 +206,7 @@ func rowAccessFailureSection(report *compare.Report) *answer.Section {
 	harms := review.ListProbedHarms(ops.Filter(report.AccessFailures, needsRows))
 	section := answer.Section{ID: "queries_fail_on_real_rows", Title: "Queries fail on real rows"}
 	section.Severity = harms.WorstLevel()
+	section.Forecast = "breaks queries"
 	return fillSection(section, ops.Map(harms[:min(len(harms), maxShownRisks)], describeAccessFailures))
 }
 
@@ -219,6 +216,7 @@ func rowFailureSection(trace rehearse.Trace, step apply.PreparedStep, showsAllKe
 	message := formatServerError(f.Message, f.Code)
 	section := answer.Section{ID: "fails_on_real_rows", Title: "Fails on real rows", Severity: ops.Critical}
 	section.Subject = formatFailureSubject(f.Step, f.Statement)
+	section.Forecast = "will fail"
 	if f.Rows == nil {
 		section.Summary = answer.PlainText(where + ": " + message)
 	} else {

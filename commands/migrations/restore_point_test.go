@@ -42,7 +42,7 @@ func TestRestorePointIsCreatedBeforeMigration(t *testing.T) {
 	done := approval.Request{ID: 7, State: approval.Succeeded, OutcomeView: outcome}
 	for button, want := range map[string]string{
 		command.ViewPastDataButtonName: "restore copy dbbot-7-20261220-135500 orders",
-		command.RestoreDataButtonName:  "restore live dbbot-7-20261220-135500 orders",
+		command.RestoreDataButtonName:  "",
 	} {
 		if got := command.FormatCall(requests.FindButtonCall(done, button)); got != want {
 			t.Errorf("button %s = %q, want %q", button, got, want)
@@ -92,9 +92,8 @@ func TestBackupReplacesRestorePointWithoutProviderSupport(t *testing.T) {
 		done := approval.Request{State: approval.Succeeded, OutcomeView: outcome}
 		look := command.FormatCall(requests.FindButtonCall(done, command.ViewPastDataButtonName))
 		back := command.FormatCall(requests.FindButtonCall(done, command.RestoreDataButtonName))
-		if look != "restore copy orders-20261123-030000-7f3a orders" ||
-			back != "restore orders-20261123-030000-7f3a over orders" {
-			t.Errorf("%s: buttons = %q, %q, want restore copy and restore of the backup", name, look, back)
+		if look != "restore copy orders-20261123-030000-7f3a orders" || back != "" {
+			t.Errorf("%s: buttons = %q, %q, want only the copy", name, look, back)
 		}
 		s.WithPolicy(RestorePointRule, &FakeRequiredBackups{HasNoStore: true})
 		if _, err := s.ParseChange(t, "migrate up 1 orders").Plan(t.Context()); err == nil || !strings.Contains(err.Error(), "no backup store is configured") {

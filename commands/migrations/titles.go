@@ -1,6 +1,7 @@
 package migrations
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops/review"
 	"github.com/dbbot/dbbot/ops/review/harm"
 	"github.com/dbbot/dbbot/ops/review/lint"
+	"github.com/dbbot/dbbot/ops/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/review/summary"
 	"github.com/dbbot/dbbot/ops/sql/script"
 )
@@ -34,6 +36,78 @@ func formatTitles(steps []apply.PreparedStep, result review.Result) (title, past
 
 	changes := summarizeSteps(steps).MarkHarmful(listWorstStatements(steps, result))
 	return changes.Title(verb+count) + suffix, changes.PastTitle(pastVerb+count) + suffix
+}
+
+// forecastHarm returns the words for a title, or "" if other harms are worse. For tables, see forecastTableLock.
+func (m migrationPreview) forecastHarm(h harm.Harm) string {
+	isCertain := slices.ContainsFunc(m.Harms.OfKind(h.Kind).ListWarnings(), func(other harm.Harm) bool {
+		return other.Detector == harm.Statements || (other.Evidence == harm.Observed && other.Level == ops.Critical)
+	})
+
+	switch {
+	case h.Level < m.Harms.WorstLevel():
+		return ""
+	case h.Kind == harm.Fails:
+		return "may fail"
+	case h.Kind == harm.LosesData && h.Level == ops.Critical:
+		return "loses data"
+	case h.Kind == harm.LosesData:
+		return "may lose data"
+	case h.Kind == harm.BreaksQueries && isCertain:
+		return "breaks queries"
+	case h.Kind == harm.BreaksQueries:
+		return "may break queries"
+	case h.Kind == harm.BreaksOlderCode && isCertain:
+		return "breaks live code"
+	case h.Kind == harm.BreaksOlderCode:
+		return "may break live code"
+	case h.Kind == harm.ChangesAccess:
+		return "changes access"
+	case h.Kind == harm.Blocks && hasDuration(h.Finding) && !m.warnsOfTableLock(h) && m.forecastTableLock() == "":
+		return "locks many rows of " + schema.DisplayName(h.Finding.Table)
+	}
+	return ""
+}
+
+// forecastTableLock names the largest table that stays blocked, if that is among the worst harms.
+func (m migrationPreview) forecastTableLock() string {
+	worst := m.Harms.WorstLevel()
+	isWorstLock := func(h harm.Harm) bool { return h.Level == worst && m.warnsOfTableLock(h) }
+
+	var tables []blockedTable
+	for _, h := range m.joinTransactionLocks(ops.Filter(m.Harms, isWorstLock)) {
+		f := h.Finding
+		tables = append(tables, m.listBlockedTables(f.Step, m.findTransaction(f).first, f.Statement+1)...)
+	}
+	if len(tables) == 0 {
+		return ""
+	}
+
+	countRows := func(t blockedTable) int64 { return m.Facts.TableWithPartitions(t.lock.Relation).RowCount() }
+	largest := slices.MaxFunc(tables, func(a, b blockedTable) int {
+		return cmp.Or(cmp.Compare(countRows(a), countRows(b)), cmp.Compare(a.InServer, b.InServer))
+	})
+	if largest.UntimedStatement != "" {
+		largest.InServer = 0
+	}
+	return formatLockForecast(largest.lock.BlockedAccess(), largest.lock.Relation, largest.InServer)
+}
+
+// formatLockForecast omits a duration that is unknown or short.
+func formatLockForecast(access, relation string, duration time.Duration) string {
+	forecast := "blocks " + access + " " + choosePreposition(access) + " " + schema.DisplayName(relation)
+	if duration < lint.MinWarningWait {
+		return forecast
+	}
+	return forecast + " for " + formatApproximateDuration(duration)
+}
+
+// choosePreposition returns the word between an access and its table.
+func choosePreposition(access string) string {
+	if access == "writes" {
+		return "to"
+	}
+	return "of"
 }
 
 // listWorstStatements returns the statements that cause the worst warnings.

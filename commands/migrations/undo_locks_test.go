@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/reverse"
@@ -43,5 +44,24 @@ func TestUndoWarnsOfItsLocksByTheNumberOfReturningRows(t *testing.T) {
 		if got != tt.want {
 			t.Errorf("%s: got %q, want %q", name, got, tt.want)
 		}
+	}
+}
+
+func TestDetailsDoNotBlameStatementForLockOfUndo(t *testing.T) {
+	const sql = "UPDATE likes SET source = 1"
+	migration := migrate.Migration{Name: "2_source", Up: migrate.NewGeneratedFile("2_source", sql, sql)}
+	work := lint.StatementWork{
+		Locks:       []locking.Lock{{Relation: "public.likes", Mode: locking.RowExclusive, Scan: true}},
+		SavingLocks: []locking.Lock{{Relation: "public.likes", Mode: locking.Exclusive}},
+	}
+
+	var m migrationPreview
+	m.steps = apply.ParseSteps([]migrate.Step{{Migration: migration}})
+	m.WorkByStep = [][]lint.StatementWork{{work}}
+
+	const want = "Before line 1, saving values for Undo: briefly blocks writes of likes; " +
+		"Line 1, UPDATE: locks the rows that it changes in likes"
+	if got := answer.JoinTexts("; ", m.blockingLines(0)...).String(); got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }

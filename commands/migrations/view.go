@@ -183,12 +183,13 @@ func (m migrationPreview) stepSection(i int, s apply.PreparedStep) answer.Sectio
 	}
 
 	findings := ops.Filter(m.StepFindings(i), func(f lint.Finding) bool { return !m.isNoteOnUnnoticedLock(f) })
-	section.Lines = slices.Concat(section.Lines,
-		m.describeHalfBuiltIndexes(s),
-		ops.Map(s.Script.PrismaWarnings, func(warning string) answer.Text {
-			return answer.PlainText("Prisma warns: " + ops.Printable(warning, maxSQLRunes))
-		}),
-		m.wholeFileTraceLines(i), m.blockingLines(i), m.findingLines(findings))
+	section.Lines = append(section.Lines, m.describeHalfBuiltIndexes(s)...)
+	if !m.HasPassedRehearsal() {
+		for _, warning := range s.Script.PrismaWarnings {
+			section.Lines = append(section.Lines, answer.PlainText("Prisma warns: "+ops.Printable(warning, maxSQLRunes)))
+		}
+	}
+	section.Lines = slices.Concat(section.Lines, m.wholeFileTraceLines(i), m.blockingLines(i), m.findingLines(findings))
 	return section
 }
 

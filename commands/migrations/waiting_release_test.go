@@ -33,7 +33,7 @@ func TestOutcomeSaysWhenItsReleaseWasNotChecked(t *testing.T) {
 		hasNoTime bool
 		want      string // empty if the outcome must not mention a release
 	}{
-		"everything answers":        {want: "The release “Step” of web goes live"},
+		"everything answers":        {want: "The release “Step” of web no longer waits"},
 		"another migration is open": {change: func(r *ReleaseFixture) { r.MigrateTo(1) }},
 		"the time is over":          {hasNoTime: true, want: notChecked},
 		"Vercel refuses the token": {

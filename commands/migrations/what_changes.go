@@ -37,13 +37,14 @@ func (m migrationPreview) addChangesAndSQL(short *answer.View, r reader) {
 	facts := []answer.Text{m.nameChangedDefinitions()}
 	var difference answer.Code
 	if !r.isOnPullRequest {
-		facts = slices.Concat([]answer.Text{m.describeIntent()}, m.describeFacts(maxTablesOnCard))
+		m.addIntent(short)
+		facts = m.describeFacts(maxTablesOnCard)
 		difference = m.excerptDifference()
 	}
 
-	short.AddParagraph(ops.NoSeverity, facts...).ID = requests.ChangesSectionID
+	short.AddParagraph(ops.NoSeverity, facts...)
 	if !codeFitsMessage(difference, sql) {
-		short.AddParagraph(ops.NoSeverity, m.listChanges(sql.Text)...).ID = requests.ChangesSectionID
+		short.AddParagraph(ops.NoSeverity, m.listChanges(sql.Text)...)
 		short.AddCode(difference.Title, difference.Text)
 		if r.AtTerminal {
 			m.addWarnedStatements(short)
@@ -70,13 +71,16 @@ func (m migrationPreview) addChangesToDetails(view *answer.View) {
 	view.AddSections(m.schemaChangeSection())
 }
 
-// describeIntent quotes the subject of the branch's newest commit. That says nothing about a down migration.
-func (m migrationPreview) describeIntent() answer.Text {
+// addIntent quotes the subject of the branch's newest commit. That says nothing about a down migration.
+func (m migrationPreview) addIntent(short *answer.View) {
 	commit := m.Set.Commit
 	if commit == nil || strings.TrimSpace(commit.Subject) == "" || m.steps[0].Step.Down {
-		return nil
+		return
 	}
-	return answer.Textf("Latest commit: %s", answer.InCurlyQuotes(commit.Subject))
+
+	quote := short.AddParagraph(ops.NoSeverity, answer.Textf("Latest commit: %s", answer.InCurlyQuotes(commit.Subject)))
+	quote.ID = requests.CommitSectionID
+	quote.Subject = commit.Subject
 }
 
 func (m migrationPreview) listChanges(sql string) []answer.Text {

@@ -30,6 +30,7 @@ type CardFacts struct {
 // does not depend on the current time, because Slack formats each Moment for its reader.
 func CardView(r approval.Request, facts CardFacts) answer.View {
 	views := parseStoredViews(r)
+	views.updateForecast(facts.Rehearsal)
 
 	var card answer.View
 	if r.State.IsOpen() {
@@ -54,7 +55,6 @@ func OfferView(draft approval.Request, whoDecides answer.Text) answer.View {
 	card.Title = "Merged: " + card.Title
 	card.Lead = answer.Textf("This has not run on %v yet.", DescribeTarget(draft.Target))
 	card.AddParagraph(ops.NoSeverity, whoDecides)
-	moveHarmsToEnd(&card, plan, nil)
 	addBuildWarnings(&card, views.plan.BuildWarnings)
 	keepOneColour(&card)
 
@@ -200,6 +200,10 @@ func (s storedViews) buildOpenCard(facts CardFacts) answer.View {
 	card.Lead = answer.JoinTexts(" ", describeBrokenGlass(r), describeRequest(r))
 
 	if r.State != approval.Running || r.IsOpenSeries() {
+		repeatsReason := func(p answer.Part) bool {
+			return p.Section != nil && p.Section.ID == CommitSectionID && strings.HasSuffix(r.Reason, p.Section.Subject)
+		}
+		plan.Parts = slices.DeleteFunc(plan.Parts, repeatsReason)
 		addPlan(card, plan, facts.Rehearsal)
 	}
 	if r.State == approval.Running {
@@ -222,7 +226,6 @@ func (s storedViews) buildOpenCard(facts CardFacts) answer.View {
 	}
 
 	if r.State == approval.Pending && runsSQL(r) {
-		moveHarmsToEnd(card, plan, facts.Rehearsal)
 		addBuildWarnings(card, facts.BuildWarnings)
 		keepOneColour(card)
 	}
@@ -241,8 +244,8 @@ const (
 	EstimateSectionID = "estimated_time"
 	// LockAdviceSectionID marks the advice for that time. It stays if the rehearsal warns, too.
 	LockAdviceSectionID = "lock_advice"
-	// ChangesSectionID marks what a plan changes. In its short form, that follows the warnings and their advice.
-	ChangesSectionID = "what_changes"
+	// CommitSectionID marks the paragraph that quotes a commit. Its Subject is that of the commit.
+	CommitSectionID = "latest_commit"
 	// FailingStatementsSectionID marks statements of the application that will fail. They always keep their colour.
 	FailingStatementsSectionID = "failing_statements"
 )

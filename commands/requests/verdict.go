@@ -9,7 +9,7 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 )
 
-// A card has one verdict. Its colour, its order and the style of its first button follow from it.
+// A card has one verdict. Its colour, its title and the style of its first button follow from it.
 
 // JudgeRequest returns the verdict of a request's card. A command that can lose data is always critical.
 func JudgeRequest(r approval.Request, facts CardFacts) ops.Severity {
@@ -39,7 +39,7 @@ func ChooseButtonStyle(verdict ops.Severity) answer.ButtonStyle {
 	return answer.Primary
 }
 
-// runsSQL reports whether the card has SQL, which would stand between its warnings and its buttons.
+// runsSQL reports whether the card has the warnings of a review.
 func runsSQL(r approval.Request) bool {
 	return command.EffectOf(r) == command.RunsMigrations || r.Command == command.RunInfo.Path
 }
@@ -73,18 +73,20 @@ func keepOneColour(card *answer.View) {
 	}
 }
 
-// moveHarmsToEnd puts the warnings of a harmful card and their advice above its buttons, because a phone shows the end
-// of a message. A plan has them before its changes. rehearsal may be nil.
-func moveHarmsToEnd(card *answer.View, plan answer.View, rehearsal *answer.Section) {
-	first := slices.IndexFunc(card.Parts, func(p answer.Part) bool { return severityOf(p.Section) >= ops.Warning })
-	isHarmful := max(plan.Severity, severityOf(rehearsal)) >= ops.Warning // an earlier failure alone is no harm
-	if !isHarmful || first < 0 {
+// updateForecast lets a title name the result of the rehearsal on rows, instead of the estimate. rehearsal may be nil.
+func (s storedViews) updateForecast(rehearsal *answer.Section) {
+	short := s.plan.Short
+	severity := severityOf(rehearsal)
+	if short == nil || severity == ops.NoSeverity || severity == ops.Unknown {
 		return
 	}
 
-	showsChange := func(p answer.Part) bool {
-		return p.Code != nil || (p.Section != nil && p.Section.ID == ChangesSectionID)
+	result := []answer.Part{{Section: rehearsal}}
+	switch {
+	case rehearsal.Subject != "": // the file fails, so its other harms do not happen
+		short.SetForecast(answer.FormatForecast(result))
+	case short.Forecast == answer.FormatForecast(short.Parts): // any other forecast, such as a failure, is worse
+		isKept := func(p answer.Part) bool { return p.Section != nil && p.Section.ID != EstimateSectionID }
+		short.SetForecast(answer.FormatForecast(append(ops.Filter(short.Parts, isKept), result...)))
 	}
-	count := max(1, slices.IndexFunc(card.Parts[first:], showsChange))
-	card.Parts = slices.Concat(card.Parts[:first], card.Parts[first+count:], card.Parts[first:first+count])
 }

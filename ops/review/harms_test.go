@@ -9,6 +9,7 @@ import (
 	"github.com/dbbot/dbbot/ops/review/compare"
 	"github.com/dbbot/dbbot/ops/review/harm"
 	"github.com/dbbot/dbbot/ops/review/lint"
+	"github.com/dbbot/dbbot/ops/review/rehearse"
 	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/trend"
 )
@@ -103,20 +104,26 @@ func TestStatementsWithOneCauseAreOneHarm(t *testing.T) {
 	}
 }
 
-func TestPrismaWarningAboutRecreatedColumnNeedsNoRepeatIfColumnIsEmpty(t *testing.T) {
+func TestPrismaWarningsRemainOnlyForWhatDbbotHasNotChecked(t *testing.T) {
 	const recreated = "The `note` column on the `orders` table would be dropped and recreated."
 	const other = "The primary key for the `orders` table will be changed."
-	steps := []lint.ParsedStep{{Script: script.Script{PrismaWarnings: []string{recreated, other}}}}
+	const rows = "Made the column `code` on table `orders` required."
+	steps := []lint.ParsedStep{{Script: script.Script{PrismaWarnings: []string{recreated, other, rows}}}}
 
 	for name, tt := range map[string]struct {
-		finding lint.Finding
-		want    []string
+		isRehearsed bool
+		factsErr    error
+		want        []string
 	}{
-		"empty":        {lint.Finding{Rule: "drop-column", Level: lint.Note}, []string{other}},
-		"another file": {lint.Finding{Rule: "drop-column", Level: lint.Note, Step: 1}, []string{recreated, other}},
-		"another note": {lint.Finding{Rule: "drop-table", Level: lint.Note}, []string{recreated, other}},
+		"linted":                     {want: []string{other}},
+		"no facts":                   {factsErr: ops.ErrUnavailable, want: []string{recreated, other, rows}},
+		"rehearsed":                  {isRehearsed: true},
+		"rehearsed without any rows": {isRehearsed: true, factsErr: ops.ErrUnavailable, want: []string{rows}},
 	} {
-		result := Result{Evidence: Evidence{TracedSteps: steps, Findings: []lint.Finding{tt.finding}}}
+		result := Result{Evidence: Evidence{TracedSteps: steps}, Unchecked: Unchecked{FactsErr: tt.factsErr}}
+		if tt.isRehearsed {
+			result.Rehearsal.Steps = make([]rehearse.Step, 1)
+		}
 		if got := result.listUncheckedPrismaWarnings(0); !slices.Equal(got, tt.want) {
 			t.Errorf("%s: got %q, want %q", name, got, tt.want)
 		}

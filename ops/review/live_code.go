@@ -54,7 +54,7 @@ func (r Result) splitStatements(failing []compare.LiveStatement) (live, earlier 
 			earlier = append(earlier, s)
 		default:
 			s.Calls, s.Since = calls, reading.At
-			s.CallsPerMinute = float64(calls) / max(time.Since(reading.At).Minutes(), 1)
+			s.CallsPerMinute = float64(calls) / max(time.Since(reading.At), time.Second).Minutes()
 			live = append(live, s)
 		}
 	}

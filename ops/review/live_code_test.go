@@ -2,6 +2,7 @@ package review
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
@@ -36,4 +37,17 @@ func TestOnlyStatementsOfLiveReleaseCauseWarning(t *testing.T) {
 			t.Errorf("%s: got %s, want %s", name, got, tt.want)
 		}
 	}
+}
+
+func TestRateOfCallsCountsOnlyTheSecondsSinceTheRelease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var r Result
+		r.LiveCode.Reading = trend.StatementReading{At: time.Now().Add(-3 * time.Second), Calls: map[int64]int64{7: 300}}
+		recorded := compare.RecordedStatement{ID: 7, Usage: compare.Usage{CallsOfAllRoles: 306}}
+
+		live, _ := r.splitStatements([]compare.LiveStatement{{RecordedStatement: recorded}})
+		if len(live) != 1 || live[0].CallsPerMinute != 120 {
+			t.Errorf("got %+v, want 120 calls a minute", live)
+		}
+	})
 }

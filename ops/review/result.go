@@ -170,31 +170,28 @@ func (r Result) StepFindings(step int) []lint.Finding {
 	return ops.Filter(r.Findings, func(f lint.Finding) bool { return f.Step == step })
 }
 
-// prismaRowWarnings are the beginnings of Prisma's warnings that existing rows may break a statement.
-var prismaRowWarnings = []string{"A unique constraint covering ", "Made the column ", "Added the required column "}
+// These are parts of Prisma's warnings: that existing rows may break a statement, and that something is dropped.
+var (
+	prismaRowWarnings  = []string{"A unique constraint covering ", "Made the column ", "Added the required column "}
+	prismaDropWarnings = []string{"You are about to drop the ", "would be dropped and recreated"}
+)
 
 // listUncheckedPrismaWarnings omits the warnings about existing rows if the linter has looked at these rows. It cannot
-// do so for a fork, or after statements that run other code.
+// do so for a fork, or after statements that run other code. A rehearsal replaces all other warnings, and the linter
+// those about drops.
 func (r Result) listUncheckedPrismaWarnings(step int) []string {
-	warnings := r.TracedSteps[step].Script.PrismaWarnings
 	runsUnknownCode := func(s lint.ParsedStep) bool {
 		return slices.ContainsFunc(s.Script.Statements, schema.RunsUnknownCode)
 	}
 	isUncounted := r.Unchecked.FactsErr != nil || r.Unchecked.DistrustReason != "" ||
 		slices.ContainsFunc(r.TracedSteps[:step+1], runsUnknownCode)
-	if isUncounted && !r.Rehearsal.HasPassedOnLiveRows {
-		return warnings
-	}
 
-	isEmptyColumn := func(f lint.Finding) bool { return f.Rule == "drop-column" && f.Level == lint.Note }
-	replacesEmptyColumn := slices.ContainsFunc(r.StepFindings(step), isEmptyColumn)
-	return ops.Filter(warnings, func(warning string) bool {
-		if replacesEmptyColumn && strings.Contains(warning, "would be dropped and recreated") {
-			return false
+	return ops.Filter(r.TracedSteps[step].Script.PrismaWarnings, func(warning string) bool {
+		isPart := func(part string) bool { return strings.Contains(warning, part) }
+		if slices.ContainsFunc(prismaRowWarnings, isPart) {
+			return isUncounted && !r.Rehearsal.HasPassedOnLiveRows
 		}
-
-		isPrefix := func(prefix string) bool { return strings.HasPrefix(warning, prefix) }
-		return !slices.ContainsFunc(prismaRowWarnings, isPrefix)
+		return !r.HasPassedRehearsal() && (isUncounted || !slices.ContainsFunc(prismaDropWarnings, isPart))
 	})
 }
 

@@ -56,12 +56,12 @@ func TestTitleNamesWorstChangeAndItsTable(t *testing.T) {
 		{"ALTER TABLE a DROP CONSTRAINT c, ADD CONSTRAINT c CHECK (x > 0)", "Replace check c on a"},
 		{
 			"ALTER TABLE a ADD CONSTRAINT c CHECK (x > 0), DROP CONSTRAINT c",
-			"Drop constraint c on a and add check c on a",
+			"Replace check c on a", // PostgreSQL drops first
 		},
 		{"ALTER TABLE a ADD CHECK (x > 0)", "Add check to a"},
 		{
 			"CREATE TABLE a (x int); UPDATE a SET x = 1; ALTER TABLE a RENAME x TO y",
-			"Create table a, with 2 other changes",
+			"Create table a and update rows of table a",
 		},
 		{
 			"ALTER TABLE a ADD x int, ADD UNIQUE (y); CREATE TABLE b ()",
@@ -144,7 +144,7 @@ func TestTitleHasWordsForEachKindOfChange(t *testing.T) {
 		},
 		{"MERGE INTO a USING b ON true WHEN MATCHED THEN DELETE", "Delete rows of table a"},
 		{"CREATE TABLE IF NOT EXISTS a (); ALTER TABLE a ADD x int", "Create table a and add column a.x"},
-		{"CREATE TABLE a (); DROP TABLE a", "Drop table a and create table a"},
+		{"DROP TABLE a; CREATE TABLE a ()", "Drop table a and create table a"},
 		{"ALTER TABLE a RENAME x TO y", "Rename column a.x to y"},
 		{"ALTER TABLE a RENAME TO b", "Rename table a to b"},
 		{"ALTER TABLE a ALTER x TYPE bigint", "Change the type of column a.x"},
@@ -188,5 +188,26 @@ func TestHarmlessStatementsNeverHideDroppedTable(t *testing.T) {
 		if !strings.HasPrefix(got, "Drop table customers") {
 			t.Fatalf("got %q, want the dropped table first", got)
 		}
+	})
+}
+
+func TestTitleNamesTheNetChange(t *testing.T) {
+	const addKept = "ALTER TABLE a ADD kept int;"
+	expectTitles(t, []titleCase{
+		{addKept + "ALTER TABLE a ADD x int; ALTER TABLE a DROP x", "Add column a.kept"},
+		{addKept + "CREATE TABLE b (x int); INSERT INTO b VALUES (1); DROP TABLE b", "Add column a.kept"},
+		{addKept + "ALTER TABLE a RENAME x TO y; ALTER TABLE a RENAME y TO x", "Add column a.kept"},
+		{addKept + "ALTER TABLE a RENAME TO b; ALTER TABLE b RENAME TO a", "Add column a.kept"},
+		{addKept + "CREATE INDEX i ON a (x); DROP INDEX i", "Add column a.kept"},
+		{addKept + "ALTER TABLE a ADD CONSTRAINT c CHECK (x > 0); ALTER TABLE a DROP CONSTRAINT c", "Add column a.kept"},
+		{"ALTER TABLE a ALTER x SET NOT NULL; ALTER TABLE a ALTER x DROP NOT NULL", "Allow NULL in column a.x"},
+		{"ALTER TABLE a ALTER x DROP DEFAULT; ALTER TABLE a ALTER x SET DEFAULT 1", "Set the default of column a.x"},
+		{"ALTER TABLE a ADD x int; ALTER TABLE a ALTER x SET DEFAULT 1", "Add column a.x"},
+		{"ALTER TABLE a ADD x int; ALTER TABLE a RENAME x TO y", "Add column a.y"},
+		{"CREATE TABLE a (x int, y int); ALTER TABLE a DROP x; ALTER TABLE a RENAME TO b", "Create table b"},
+
+		{"ALTER TABLE a ADD x int, DROP x", "Drop column a.x and add column a.x"},
+		{"ALTER TABLE a ADD IF NOT EXISTS x int; ALTER TABLE a DROP x", "Drop column a.x and add column a.x"},
+		{"DROP TABLE a; CREATE TABLE a (); DROP TABLE a", "Drop table a"},
 	})
 }

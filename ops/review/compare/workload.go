@@ -154,6 +154,7 @@ type StatementReport struct {
 	Total        int             // the statements that dbbot could read
 	Checked      int             // those that PostgreSQL could plan before the migration, with all their code
 	Skipped      int             // the others, as far as they may use a changed table
+	KnownSkipped []LiveStatement // those of them whose text dbbot has
 	Failing      []LiveStatement // the most frequent first
 	Retyped      []LiveStatement // they still work, but their parameters or results have other types
 	HiddenCount  int             // see Workload
@@ -186,6 +187,7 @@ func compareStatements(workload Workload, before, after []outcome, changedTables
 		if !old.wasTried || old.err != nil || !present.wasTried || isInconclusive {
 			if slices.ContainsFunc(changedTables, func(name string) bool { return probe.HasWord(recorded.Text, name) }) {
 				report.Skipped++
+				report.KnownSkipped = append(report.KnownSkipped, LiveStatement{RecordedStatement: recorded})
 			}
 			continue
 		}

@@ -30,7 +30,8 @@ SELECT json_build_object(
         '(?:table\s+|view\s+)?(?:if\s+not\s+exists\s+)?"?([^\s"(;]+)'))
     FROM recorded WHERE left(query, 500) COLLATE "C" ~* '\m(create|replace|local|global|into)\s+temp(orary)?\s'),
   'Statements', (SELECT json_agg(json_build_object('ID', queryid, 'Role', rolname, 'Text', query, 'Calls', calls, 'Since', since,
-      'CallsOfAllRoles', calls_of_all_roles, 'CallsPerMinute', calls / greatest(extract(epoch FROM now() - since) / 60, 1)) ORDER BY calls DESC, queryid) FROM listed),
+      'CallsOfAllRoles', calls_of_all_roles, 'CallsPerMinute',
+      calls * 60 / greatest(extract(epoch FROM now() - since), 1)) ORDER BY calls DESC, queryid) FROM listed),
   'SearchPaths', (SELECT json_object_agg(rolname, substr(setting, length('search_path=') + 1) ORDER BY setdatabase)
     FROM pg_db_role_setting JOIN pg_roles ON pg_roles.oid = setrole, unnest(setconfig) setting
     WHERE starts_with(setting, 'search_path=') AND setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))))

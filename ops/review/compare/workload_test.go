@@ -126,8 +126,9 @@ func TestUncheckedStatementsCountOnlyIfTheyMayUseChangedTable(t *testing.T) {
 		{Workload{Total: 5, HiddenCount: 4}, nil, 0},
 	} {
 		tt.workload.Statements = statements
-		if got := compareStatements(tt.workload, unchecked, unchecked, tt.changed).Skipped; got != tt.want {
-			t.Errorf("%+v: got %d", tt, got)
+		got := compareStatements(tt.workload, unchecked, unchecked, tt.changed)
+		if got.Skipped != tt.want || (tt.workload.HiddenCount == 0 && len(got.KnownSkipped) != tt.want) {
+			t.Errorf("%+v: got %+v", tt, got)
 		}
 	}
 }

@@ -22,6 +22,7 @@ type planCheck struct {
 	schema           *schema.State
 	step             int                // the index of the current file
 	statements       []access.Statement // of the files so far
+	changes          *breaking.Tracker  // the net effect of these statements
 	addedColumns     []string           // names of columns that the steps add to any table, see rowEstimateQuery
 	countQueries     []string           // see FactQueries
 	rowRequirements  []rowcheck.Requirement
@@ -43,9 +44,14 @@ type planCheck struct {
 }
 
 func newPlanCheck(steps []ParsedStep, f schema.Facts) *planCheck {
+	state := schema.NewState(f)
 	return &planCheck{
-		schema: schema.NewState(f), addedColumns: columnsAddedBy(steps), rowChanges: map[string]rowChanges{},
-		knownObjects: map[string]bool{}, knownTableParts: map[string]bool{},
+		schema:          state,
+		changes:         breaking.NewTracker(state),
+		addedColumns:    columnsAddedBy(steps),
+		rowChanges:      map[string]rowChanges{},
+		knownObjects:    map[string]bool{},
+		knownTableParts: map[string]bool{},
 
 		overwriteHistory: overwriteHistory{
 			createdFunctions: map[string][]string{},
@@ -128,7 +134,7 @@ func (p *planCheck) checkFile(step ParsedStep) (findings []Finding, work []State
 		work = append(work, statementWork)
 	}
 	file.applyRules()
-	findings = file.removeDroppedTableFindings(append(file.removeRepairedFindings(findings), file.findings...))
+	findings = file.removeDroppedTableFindings(append(findings, file.findings...))
 	step.Saving.addToWork(work, savingLocks)
 	findings = step.judgeBlockedTimes(findings, work)
 	file.addRenameAdvice(findings)
@@ -174,7 +180,9 @@ func (j judgedStatement) checkStatement(index int, statement script.Statement) (
 		}
 		for _, e := range effects.OfTree(executed.Node) {
 			e.Statement = index
+			e.File = j.file.Step.Migration.Name
 			judged.changes.Track(e)
+			j.plan.changes.Track(e)
 		}
 		judged.trackTransaction()
 		judged.recordRowChanges()

@@ -34,7 +34,7 @@ func AdviseOnRenames(renames []Rename, tool migrate.Tool) []ops.Text {
 		instruction, code := r.describeMapping(tool)
 		sentences = append(sentences, ops.Textf("%s %v.", instruction, ops.Code(code)))
 	}
-	return sentences
+	return slices.CompactFunc(sentences, slices.Equal)
 }
 
 func (r Rename) describeMapping(tool migrate.Tool) (instruction, code string) {

@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/review/access"
+	"github.com/dbbot/dbbot/ops/review/lint/breaking"
 	"github.com/dbbot/dbbot/ops/review/lint/locking"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/sql/script"
@@ -111,9 +112,14 @@ func CheckAndEstimate(steps []ParsedStep, f schema.Facts) (_ []Finding, workBySt
 
 func (p *planCheck) checkSteps(steps []ParsedStep, firstStep int) (findings []Finding, _ [][]StatementWork) {
 	p.statements = nil
+	p.changes = breaking.NewTracker(p.schema)
 	findingsByStep, workByStep := make([][]Finding, len(steps)), make([][]StatementWork, len(steps))
 	for p.step = range steps {
 		findingsByStep[p.step], workByStep[p.step] = p.checkFile(steps[p.step])
+	}
+	changes := p.changes.CollectChanges()
+	for i, step := range steps {
+		findingsByStep[i] = step.removeRepairedFindings(findingsByStep[i], changes)
 	}
 	p.addResultFindings(steps, findingsByStep)
 

@@ -11,19 +11,34 @@ import (
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
-// compatibilityRules report names that live code may use. What counts is which names exist at the end of the file.
+// compatibilityRules report names that live code may use. What counts is which names exist at the end of the plan.
 var compatibilityRules = []string{"rename-column", "rename", "function-dropped", "enum-replaced"}
 
-// removeRepairedFindings removes findings about names that exist again at the end of the file. For example, the file may rename a table
-// and create a view with the old name, or drop a function and create it again.
-func (j *judgedStatement) removeRepairedFindings(findings []Finding) []Finding {
+// removeRepairedFindings removes the findings of a file about names that exist again at the end of the plan. For
+// example, it may rename a table and create a view with the old name, or drop a function and create it again.
+func (p ParsedStep) removeRepairedFindings(findings []Finding, changes []breaking.Change) []Finding {
 	changedBy := map[int]bool{}
-	for _, change := range j.changes.CollectChanges() {
-		changedBy[change.Statement] = true
+	changedElsewhere := map[[2]string]bool{} // by table and column
+	isRequired := map[string]bool{}
+	for _, change := range changes {
+		if change.Kind == breaking.Required {
+			isRequired[change.Name] = true
+		}
+		if change.Migration == p.Step.Migration.Name {
+			changedBy[change.Statement] = true
+		} else if change.Table != "" {
+			changedElsewhere[[2]string{change.Table, change.Column}] = true
+		}
 	}
 	return slices.DeleteFunc(findings, func(f Finding) bool {
-		isDrop := j.file.Script.Statements[max(0, f.Statement)].Node.GetCreateEnumStmt() == nil // Prisma's way to remove values begins with a new enum
-		return slices.Contains(compatibilityRules, f.Rule) && !changedBy[f.Statement] && isDrop
+		if f.Rule == "required-column" {
+			return !isRequired[f.Name]
+		}
+
+		isChanged := changedBy[f.Statement] || changedElsewhere[[2]string{f.Table, f.Name}]
+		isRepaired := slices.Contains(compatibilityRules, f.Rule) && !isChanged
+		// Prisma's way to remove values begins with a new enum.
+		return isRepaired && p.Script.Statements[f.Statement].Node.GetCreateEnumStmt() == nil
 	})
 }
 

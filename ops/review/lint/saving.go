@@ -38,7 +38,7 @@ func (s Saving) addToWork(work []StatementWork, locks []locking.Lock) {
 		}
 	}
 
-	first.Locks = locking.Merge(first.Locks, locks)
+	first.SavingLocks = locks
 	if len(locks) > 0 && first.blockedTable == "" {
 		first.blockedTable = locks[0].Relation
 	}
@@ -47,13 +47,9 @@ func (s Saving) addToWork(work []StatementWork, locks []locking.Lock) {
 
 // isSlowUntilLocked reports whether slow or untimed work precedes the file's own lock of that strength, or its commit.
 func isSlowUntilLocked(work []StatementWork, lock locking.Lock) bool {
-	isAsStrong := func(own locking.Lock) bool {
-		return own.Relation == lock.Relation && locking.StrongerMode(own.Mode, lock.Mode) == own.Mode
-	}
-
 	var duration time.Duration
 	for _, w := range work {
-		if slices.ContainsFunc(w.Locks, isAsStrong) {
+		if slices.ContainsFunc(w.Locks, lock.IsCoveredBy) {
 			break
 		}
 		duration += w.Duration

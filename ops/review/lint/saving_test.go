@@ -1,6 +1,7 @@
 package lint
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -31,6 +32,9 @@ func TestCopyForUndoMustNotOutlastSlowWork(t *testing.T) {
 		isCounted := first.blockedTable == copyLock.Relation && c.work[len(c.work)-1].SavingTime == time.Second
 		if (first.OutlastedCopy != "") != c.isSlow || isCounted == c.isSlow {
 			t.Errorf("%s: work = %+v, want slow = %t", name, c.work, c.isSlow)
+		}
+		if slices.Contains(first.Locks, copyLock) || slices.Contains(first.SavingLocks, copyLock) == c.isSlow {
+			t.Errorf("%s: work = %+v, want the lock apart from those of the statement", name, first)
 		}
 	}
 }

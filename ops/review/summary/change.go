@@ -1,5 +1,7 @@
 package summary
 
+import "github.com/dbbot/dbbot/ops/sql/effects"
+
 // change is one thing that a statement does.
 type change struct {
 	action action
@@ -16,6 +18,8 @@ type tableChange struct {
 	isHarmful       bool   // see Summary.MarkHarmful
 
 	completesDefinition bool // see markPrivilegesOfDefinitions
+
+	history, tableHistory *effects.History // of the object and its table, in all statements. Each may be nil
 }
 
 // action is what happens to an object. The most harmful actions come first.
@@ -36,6 +40,9 @@ const (
 	grant
 	require
 	enableRowSecurity
+	allowNull
+	dropDefault
+	setDefault
 	alter
 	replace
 	create
@@ -63,6 +70,9 @@ var wordings = map[action]wording{
 	grant:              {"grant privileges on", "granted privileges on", "more privileges on %d %s"},
 	require:            {"set NOT NULL on", "set NOT NULL on", "NOT NULL on %d %s"},
 	enableRowSecurity:  {"turn on row security of", "turned on row security of", "row security on for %d %s"},
+	allowNull:          {"allow NULL in", "allowed NULL in", "NULL allowed in %d %s"},
+	dropDefault:        {"drop the default of", "dropped the default of", "no default for %d %s"},
+	setDefault:         {"set the default of", "set the default of", "a new default for %d %s"},
 	alter:              {"change", "changed", "%d changed %s"},
 	replace:            {"create or replace", "created or replaced", "%d new or replaced %s"},
 	create:             {"create", "created", "%d new %s"},

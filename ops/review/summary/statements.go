@@ -19,6 +19,7 @@ type collector struct {
 	changes []tableChange
 	seen    map[tableChange]bool
 	tables  effects.Tracker
+	rules   effects.Tracker // indexes and constraints
 }
 
 func (c *collector) addOnce(found tableChange) {
@@ -37,11 +38,12 @@ func (c *collector) addStatement(s script.Statement) {
 	if s.Node.GetCallStmt() != nil || s.Node.GetSelectStmt() != nil { // it may call any function
 		found = append(found, effects.Effect{Action: effects.Unknown})
 	}
+	isDrop := func(e effects.Effect) bool { return e.Is(effects.Drop) }
+	found = append(ops.Filter(found, isDrop), slices.DeleteFunc(found, isDrop)...) // the order of ALTER TABLE
 	for _, e := range found {
 		if !e.Is(effects.Read, effects.Call) && !e.IsInline {
 			c.addEffect(s, e)
 		}
-		c.tables.Track(e)
 	}
 }
 
@@ -53,6 +55,7 @@ func (c *collector) addEffect(s script.Statement, e effects.Effect) {
 		found.isOfNewTable = c.tables.IsNew(effects.Effect{Table: e.Table})
 	}
 	found.dropsUnusedType = e.Is(effects.Drop) && e.Node.GetTypeName() != nil && !e.Cascades
+	c.track(&found, e)
 
 	completesTable := e.Command != nil || e.Object == effects.Index || e.Is(effects.Insert)
 	if !found.isOfNewTable || !completesTable || found.action < enableRowSecurity {
@@ -61,17 +64,20 @@ func (c *collector) addEffect(s script.Statement, e effects.Effect) {
 }
 
 var actions = map[effects.Action]action{
-	effects.Insert:     insertRows,
-	effects.Update:     updateRows,
-	effects.Delete:     deleteRows,
-	effects.Truncate:   truncate,
-	effects.Create:     create,
-	effects.Drop:       drop,
-	effects.Rename:     rename,
-	effects.Grant:      grant,
-	effects.Revoke:     revoke,
-	effects.Retype:     changeType,
-	effects.SetNotNull: require,
+	effects.Insert:      insertRows,
+	effects.Update:      updateRows,
+	effects.Delete:      deleteRows,
+	effects.Truncate:    truncate,
+	effects.Create:      create,
+	effects.Drop:        drop,
+	effects.Rename:      rename,
+	effects.Grant:       grant,
+	effects.Revoke:      revoke,
+	effects.Retype:      changeType,
+	effects.SetNotNull:  require,
+	effects.DropNotNull: allowNull,
+	effects.DropDefault: dropDefault,
+	effects.SetDefault:  setDefault,
 }
 
 // nounsWithoutData are the objects whose removal loses no rows, unless it cascades.

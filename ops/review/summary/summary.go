@@ -18,7 +18,7 @@ const (
 	maxCountedKinds = 4  // the less harmful kinds become "other changes"
 )
 
-// Summary lists the changes of some statements, in their order.
+// Summary lists the net changes of some statements, in their order.
 type Summary struct{ changes []tableChange }
 
 // OfScripts summarizes files in the order in which they run. What is added to a new table belongs to its creation.
@@ -34,7 +34,7 @@ func OfScripts(scripts ...script.Script) Summary {
 			}
 		}
 	}
-	return Summary{changes: c.changes}
+	return Summary{changes: listNetChanges(c.changes)}
 }
 
 // MarkHarmful returns a summary whose title prefers the changes of these statements. The kind of a change does not

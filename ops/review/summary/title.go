@@ -111,12 +111,14 @@ func markPrivilegesOfDefinitions(changes []tableChange) {
 // priority is lower for a change that a title must name first. A file can silence warnings, so a deletion always leads.
 func (t tableChange) priority() int {
 	switch {
-	case t.rank() <= deleteRows:
+	case t.rank() <= deleteRows && t.isHarmful:
 		return 0
-	case t.isHarmful:
+	case t.rank() <= deleteRows:
 		return 1
+	case t.isHarmful:
+		return 2
 	}
-	return 2
+	return 3
 }
 
 // rank is lower for a more harmful kind of change.

@@ -97,10 +97,11 @@ func (t Tracker) IsNew(e Effect) bool {
 	if table == nil {
 		return false
 	}
-	return table.isCertainlyNew() || (e.Object == Column && table.Columns.Find(e.Name).isCertainlyNew())
+	return table.IsCertainlyNew() || (e.Object == Column && table.Columns.Find(e.Name).IsCertainlyNew())
 }
 
-func (h *History) isCertainlyNew() bool {
+// IsCertainlyNew reports whether an effect without IF NOT EXISTS has created the object. h may be nil.
+func (h *History) IsCertainlyNew() bool {
 	creation, isCreated := h.FindLast(Create)
 	return isCreated && !creation.IsOptional
 }

@@ -169,7 +169,7 @@ func TestCommentJudgesOnlyOwnChangeAfterWaitingMigration(t *testing.T) {
 	for _, tt := range []struct{ waitingSQL, ownSQL, headline, text string }{
 		{dropPhoneSQL + grantSQL, addLabelSQL, "🟢 Add column customers.label", "Tried on a copy"},
 		{addLabelSQL, addLabelSQL, "🔴 Will fail: Add column", "already exists"},
-		{addLabelSQL, dropPhoneSQL, "🔴 Drop column customers.phone", "has no field"},
+		{addLabelSQL, dropPhoneSQL, "🔴 Loses data: Drop column customers.phone", "has no field"},
 		{addLabelSQL, grantSQL, "🟠", "This plan begins after it."},
 		{
 			"CREATE TABLE notes (id int PRIMARY KEY);", "ALTER TABLE notes ADD body text NOT NULL;",
@@ -213,7 +213,7 @@ func TestPullRequestIntoStagingIsJudgedForProduction(t *testing.T) {
 	s.expectComment("### 🔴 Will fail: Create", "###", "2_hotfix", "3_phone", "(staging)", "🟢 trial (staging): OK.")
 
 	s.pushPullRequest("main", "staging", fileEdits{"README.md": "The release"})
-	s.expectComment("### 🔴 Drop column customers.phone", "trial (staging) has not applied this file")
+	s.expectComment("### 🔴 Loses data: Drop column customers.phone", "trial (staging) had not applied this file")
 
 	down := fmt.Sprintf("postgres://owner@%s/trial", clustertest.UnusedAddress(t))
 	s.services["trial"] = migrator.Database{URL: ops.Secret(down), Tool: migrate.GolangMigrate}

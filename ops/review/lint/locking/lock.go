@@ -48,3 +48,8 @@ func (l Lock) BlockedAccess() string {
 	}
 	return ""
 }
+
+// IsCoveredBy reports whether the other lock is on the same relation, and at least as strong.
+func (l Lock) IsCoveredBy(other Lock) bool {
+	return other.Relation == l.Relation && StrongerMode(other.Mode, l.Mode) == other.Mode
+}
