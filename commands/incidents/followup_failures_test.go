@@ -149,6 +149,7 @@ func TestFollowUpAfterRecoveryIsInThePastAndOffersNoUndo(t *testing.T) {
 		Summary:  finding.Summary,
 	}
 	alarms := []alarm.Alarm{recovered}
+	rollbacks := ops.Finding{Topic: checks.ThroughputTopic, Severity: ops.Warning, Summary: "42% were rolled back"}
 	failure := load.Failure{Finding: finding, Since: began}
 	newIssues := func(lastSeenAfter time.Duration) []sentry.Issue {
 		at := began.Add(lastSeenAfter)
@@ -163,6 +164,7 @@ func TestFollowUpAfterRecoveryIsInThePastAndOffersNoUndo(t *testing.T) {
 		hasRecovered bool
 	}{
 		{"the alarm has recovered", alarms, failure, nil, true},
+		{"the share of rollbacks is still high", alarms, load.Failure{Finding: rollbacks, Since: began}, nil, true},
 		{"only the status saw it", nil, load.Failure{Finding: finding, Since: began, IsOver: true}, nil, true},
 		{"the errors have ended too", alarms, failure, newIssues(time.Minute), true},
 		{"the errors go on", alarms, failure, newIssues(5 * time.Minute), false},

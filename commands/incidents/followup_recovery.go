@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/platform/sentry"
 	"github.com/dbbot/dbbot/ops/postgres/load"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 // separateEnded moves what has ended to c.past, so that it sets no colour and offers no undo. Call it after addFailure.
@@ -19,6 +20,14 @@ func (c *changeEffects) separateEnded(failure load.Failure) {
 		c.past = append(c.past, describePast(group, alarm.Incident{}))
 	}
 
+	// The share of rollbacks stays high for a while after the statements have stopped failing.
+	includesFailure := func(a alarm.Alarm) bool {
+		return a.Kind == problem.StatementsFailing && a.GoodSince.After(failure.Since)
+	}
+	if slices.ContainsFunc(recovered, includesFailure) {
+		c.readings.rollbacks = ""
+		c.failure = ops.Finding{}
+	}
 	if failure.IsOver && c.failure.Summary != "" {
 		c.past = append(c.past, answer.Textf("The status no longer says %s.", answer.InCurlyQuotes(c.failure.Summary)))
 		c.failure = ops.Finding{}
