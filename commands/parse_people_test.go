@@ -15,11 +15,15 @@ func TestQuestionsAboutPeopleAndTheAuditLogGetTheirCommand(t *testing.T) {
 	c := AllCommands(Tools{Targets: ShopTargets})
 
 	for want, lines := range map[string][]string{
-		"whoami orders team": {"who has access to production?", "who can read prod", "does sam have access to orders"},
+		"whoami orders team": {
+			"who has access to production?", "who can read prod", "does sam have access to orders",
+			"is production read-only for contractors?",
+		},
 		"whoami team": {
 			"who can approve", "who are the approvers?", "list admins", "who else can run queries", "approvers",
 			"which people are allowed to delete rows", "can sam approve?", "show me who has write permissions",
 			"who approves migrations", "access", "whoami team",
+			"who's able to sign off on migrations?", "what can contractors do?",
 		},
 		"whoami orders manage": {"give me access to production", "revoke ben's access to orders"},
 		"whoami manage": {
@@ -27,11 +31,13 @@ func TestQuestionsAboutPeopleAndTheAuditLogGetTheirCommand(t *testing.T) {
 			"make @ben a lead",
 			"sam needs read-only access", "I need access", "request access", "let sam approve", "offboard mia",
 			"mia left the company", "how do I add a colleague?", "who do I ask for access",
+			"our intern should be able to query",
 		},
 		"whoami": {"my permissions", "what access do I have", "do I have access?", "what can I do", "permissions"},
 		"audit export": {
 			"export audit log", "download the audit trail", "audit log as csv", "the auditor needs the log",
 			"send the audit log to our auditor", "audit export",
+			"can I get a csv of all approvals for Q4 for SOC2", "compliance wants a record of every change",
 		},
 		"audit export 90d":       {"export the audit log for the last 90 days"},
 		"audit":                  {"audit log", "show me the audit trail", "who did what", "who queried the database"},
@@ -40,8 +46,8 @@ func TestQuestionsAboutPeopleAndTheAuditLogGetTheirCommand(t *testing.T) {
 	} {
 		for _, line := range lines {
 			call, err := c.ParseLine(line)
-			if got := command.FormatCall(call.Call); err != nil || got != want {
-				t.Errorf("%q: got %q, %v, want %q", line, got, err, want)
+			if got := command.FormatCall(call.Call); err != nil || got != want || call.Call.IsComplaint {
+				t.Errorf("%q: got %+v, %v, want %q and no complaint", line, call.Call, err, want)
 			}
 		}
 	}

@@ -67,7 +67,8 @@ func (c CommandSet) reportsTrouble(words []Word, matches []phraseMatch) bool {
 	}
 
 	meansStatus := len(matches) == 0 || matches[0].Path == command.StatusInfo.Path && !matches[0].isPath
-	return hasFailureWord(texts) || (meansStatus && !ops.ContainsAny(texts, healthWords)) ||
+	_, isKnown := c.findWholeSentence(words)
+	return hasFailureWord(texts) || (meansStatus && !isKnown && !ops.ContainsAny(texts, healthWords)) ||
 		complainsAboutFeature(words, matches)
 }
 

@@ -14,11 +14,12 @@ const (
 
 	accessNoun = `(?:\S+-)?(?:access|permissions?|privileges|rights)\b`
 	roleNoun   = `(?:admins?|approvers?|leads?|readers?|reviewers?)\b`
-	personNoun = `(?:colleague|contractor|developer|engineer|hire|intern|member|person|teammate)s?\b`
+	personNoun = `(?:colleague|contractor|developer|engineer|guest|hire|intern|member|person|teammate)s?\b`
 	actionVerb = `(?:access|approve|change|delete|deploy|do|drop|edit|export|migrate|modify|query|read|request|` +
-		`restore|run|see|touch|use|view|write)\b`
+		`restore|review|run|see|sign|touch|use|view|write)\b`
 
-	auditNoun = `(?:audit|auditors?)\b`
+	auditors  = `(?:auditors?|compliance|soc ?2)\b`
+	auditNoun = `(?:(?:approvals|audit)\b|` + auditors + `)`
 	fileWord  = `(?:copy|csv|download|dump|evidence|excel|export|files?|jsonl?|send|spreadsheet)\b`
 )
 
@@ -34,7 +35,7 @@ var notAuditWords = slices.Concat(notPeopleWords, strings.Fields("big restore ro
 var peopleSentences = []wholeSentence{
 	{
 		pattern: lazyregexp.New(`^` + fewWords + `(?:` + fileWord + ` ` + otherWords + auditNoun + `|` +
-			auditNoun + ` ` + otherWords + fileWord + `|auditors? (?:ask|need|want))`),
+			auditNoun + ` ` + otherWords + fileWord + `|` + auditors + ` (?:ask|need|want))`),
 		path:  command.AuditInfo.Path,
 		flag:  command.ExportWord,
 		lacks: append([]string{"verify"}, notAuditWords...),
@@ -60,14 +61,15 @@ var peopleSentences = []wholeSentence{
 	{
 		pattern: lazyregexp.New(`^` + fewWords + `(?:(?:add|become|change|invite|make|remove|replace) ` + fewWords +
 			`(?:` + roleNoun + `|` + personNoun + `)|(?:allow|let) \S+ (?:to )?(?:approve|query|read|request)\b|` +
+			`(?:should|must|needs? to) be (?:able|allowed) to ` + actionVerb + `|` +
 			`(?:on|off)board|(?:joined|joins|leaves|leaving|left) (?:the|our) (?:company|team)\b)`),
 		path:  command.WhoamiInfo.Path,
 		flag:  command.ManageWord,
 		lacks: slices.Concat(notAuditWords, lossWords),
 	},
 	{
-		pattern: lazyregexp.New(politeStart + `(?:(?:know|see) )?(?:(?:who|which \S+) (?:\S+ )?` +
-			`(?:(?:can|may|(?:is|are) (?:able|allowed) to) (?:\S+ )?` + actionVerb + `|approves\b)|` +
+		pattern: lazyregexp.New(politeStart + `(?:(?:know|see) )?(?:(?:whos?|which \S+) (?:\S+ )?` +
+			`(?:(?:can|may|(?:is |are )?(?:able|allowed) to) (?:\S+ )?` + actionVerb + `|approves\b)|` +
 			`(?:does|has|list|what|which|who|whos) ` + fewWords + accessNoun + `|` +
 			`(?:is \S+ an?|list|who are|who is|whos) (?:(?:all|an?|our|the) )*` + roleNoun + `|` +
 			`(?:the )?(?:access|approvers)$)`),
@@ -76,9 +78,10 @@ var peopleSentences = []wholeSentence{
 		lacks: append([]string{"my"}, notPeopleWords...),
 	},
 	{
-		pattern: lazyregexp.New(`^(?:(?:can|may) \S+ (?:still )?|is \S+ allowed to )(?:access|approve|query|read)\b`),
-		path:    command.WhoamiInfo.Path,
-		flag:    command.TeamWord,
-		lacks:   strings.Fields("app customers dbbot my that the this users you"),
+		pattern: lazyregexp.New(`^(?:(?:can|may) \S+ (?:still )?|is \S+ allowed to )(?:access|approve|query|read)\b|` +
+			`^(?:can|may|what can) (?:an? )?` + personNoun + `|^(?:are|is) ` + otherWords + `for ` + personNoun),
+		path:  command.WhoamiInfo.Path,
+		flag:  command.TeamWord,
+		lacks: strings.Fields("app customers dbbot my that the this users you"),
 	},
 }

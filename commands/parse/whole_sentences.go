@@ -55,12 +55,16 @@ var wholeSentences = []wholeSentence{
 	},
 }
 
-// interpretWholeSentence returns false if the words are none of wholeSentences.
-func (c CommandSet) interpretWholeSentence(words []Word) (_ command.BoundCall, isKnown bool, _ error) {
+func (c CommandSet) findWholeSentence(words []Word) (_ wholeSentence, isKnown bool) {
 	text := c.formatSentence(words)
-	sentence, isKnown := ops.Find(slices.Concat(wholeSentences, peopleSentences), func(s wholeSentence) bool {
+	return ops.Find(slices.Concat(wholeSentences, peopleSentences), func(s wholeSentence) bool {
 		return s.pattern.MatchString(text) && !ops.ContainsAny(strings.Fields(text), s.lacks)
 	})
+}
+
+// interpretWholeSentence returns false if the words are none of wholeSentences.
+func (c CommandSet) interpretWholeSentence(words []Word) (_ command.BoundCall, isKnown bool, _ error) {
+	sentence, isKnown := c.findWholeSentence(words)
 	if !isKnown || c.indexOf(sentence.path) < 0 {
 		return command.BoundCall{}, false, nil
 	}

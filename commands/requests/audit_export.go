@@ -75,9 +75,9 @@ func (t Tools) sendAuditLog(ctx context.Context, asker command.Asker, period par
 	}
 
 	view := answer.NewShort(ops.NoSeverity, "The audit log is in your direct messages with dbbot")
-	view.Lead = answer.Textf("It has %s about all databases: %s. The CSV file is for reading. "+
+	view.Lead = answer.Textf("That is %s: %s about all databases. The CSV file is for reading. "+
 		"The other file is signed, and an auditor can check it with %v.",
-		answer.FormatGroupedCount(count, "event"), period.Describe(), answer.LiteralSpan("dbbot audit verify --file"))
+		period.Describe(), answer.FormatGroupedCount(count, "event"), answer.LiteralSpan("dbbot audit verify --file"))
 	view.Notes = answer.NonEmptyLines("Slack keeps the files. The audit log records this export.")
 	return *view, nil
 }
