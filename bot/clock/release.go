@@ -190,6 +190,9 @@ func (a appCheck) announceDeploymentHeldByRollback(ctx context.Context) error {
 		return err
 	}
 	a.record.addReleases(incidents.ListReleasedChanges(hold.Deployments), a.Now())
+	if hold.Deployments.Production.LastChange.IsRunning() { // Vercel does not say yet what is live afterwards
+		return nil
+	}
 
 	last := &a.record.Rollback
 	key := a.formatHoldKey() + " " + hold.Since.UTC().Format(time.RFC3339)
