@@ -10,6 +10,7 @@ import (
 
 	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -319,8 +320,11 @@ func approveForm(q approval.Request, lead string) *chat.Form {
 	}
 	if needsTypedName(q) {
 		danger := "can lose data"
-		if q.Risk != ops.RiskDestroy {
+		switch {
+		case q.Risk != ops.RiskDestroy:
 			danger = "has critical risks"
+		case command.EffectOf(q) == command.RunsMigrations && q.ReadPlanFacts().Severity < ops.Warning:
+			danger = "runs" // its review has found no loss
 		}
 		form.Lead = fmt.Sprintf("“%s” %s in %s, on %s.", requests.PlanTitle(q), danger, q.Target.Environment, q.Target.Database)
 		form.FieldLabel, form.FieldHint = "Name of the database", "Type: "+q.Target.Database

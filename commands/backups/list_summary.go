@@ -32,6 +32,15 @@ func combineSummaries(summaries []databaseSummary, okTitle, noneTitle string) *a
 	summaries = slices.Clone(summaries)
 	answer.SortWorstFirst(summaries, func(s databaseSummary) ops.Severity { return s.short.Severity })
 	short := answer.NewShort(summaries[0].short.Severity, combinedTitle(summaries, okTitle, noneTitle))
+
+	// People mostly ask about production, so only a critical problem of another database comes before its backup.
+	production := slices.IndexFunc(summaries, func(s databaseSummary) bool { return s.target.IsProduction() })
+	hasMinorProblem := short.Severity > ops.OK && short.Severity < ops.Critical
+	if hasMinorProblem && production > 0 && summaries[production].short.Severity == ops.OK {
+		first := summaries[production]
+		short.Title = first.short.Title + ", but " + answer.ShortName(summaries[0].target.Database) + " needs attention"
+		summaries = slices.Insert(slices.Delete(summaries, production, production+1), 0, first)
+	}
 	short.Notification = answer.Textf("%v: %v", FormatTargetHeading(summaries[0].target), summaries[0].fact)
 	table := answer.Table{
 		ID: "databases", Columns: []answer.Column{{ID: "database", Name: "database"}, {ID: "backups", Name: "backups"}},

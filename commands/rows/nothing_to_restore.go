@@ -56,6 +56,9 @@ func (r restoreCard) nothingToRestoreError() error {
 		if r.plan.Condition != "" {
 			refusal.Hint = "The condition tests a changed row as it is now, and a missing row as it is in the copy."
 		}
+	case r.plan.Table != "":
+		refusal.Message = "No row of " + formatTableName(r.plan.Table) + " is missing in " + live +
+			", and none has other values than in " + copyName + "."
 	default:
 		refusal.Message = "No row of " + copyName + " is missing in " + live + ", and none has other values."
 	}
