@@ -61,6 +61,8 @@ type Person struct {
 	TeamID   string `json:"team_id" yaml:"team"` // empty means the workspace's own
 	TZ       string `json:"tz"`                  // IANA name; empty means Europe/London
 	Admin    bool   `json:"-"`
+
+	DisplayName string `json:"-" yaml:"-"` // empty means Name
 }
 
 type Usergroup struct {

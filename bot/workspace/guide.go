@@ -8,6 +8,9 @@ type GuideStep struct {
 	Text   string       `json:"text"`             // in Slack's mrkdwn
 	People []string     `json:"people,omitempty"` // the ids of those who act in this step; buttons switch to them
 	Action *GuideAction `json:"action,omitempty"`
+
+	// IsDone lets the page mark the step. It is nil for a step that has no end, such as the last one.
+	IsDone func(context.Context) (bool, error) `json:"-"`
 }
 
 // GuideAction is a button of a step, for something that happens outside Slack.
@@ -31,4 +34,24 @@ func (s *Server) pageGuideAction(ctx context.Context, step int) (fields, error) 
 		return fields{"detail": err.Error()}, newRefusal("action_failed")
 	}
 	return fields{"outcome": outcome}, nil
+}
+
+// pageGuideProgress lists the numbers of the finished steps, and says whether no other step can be finished.
+func (s *Server) pageGuideProgress(ctx context.Context) (fields, error) {
+	done := []int{}
+	isFinished := true
+	for i, step := range s.cfg.Guide {
+		if step.IsDone == nil {
+			continue
+		}
+		isDone, err := step.IsDone(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if isDone {
+			done = append(done, i+1)
+		}
+		isFinished = isFinished && isDone
+	}
+	return fields{"done": done, "finished": isFinished && len(done) > 0}, nil
 }

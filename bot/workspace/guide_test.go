@@ -14,12 +14,13 @@ import (
 // withGuide adds three steps: one with people, one whose action counts its runs, and one whose action fails.
 func withGuide(runs *atomic.Int32) func(*Config) {
 	count := func(context.Context) (string, error) { return fmt.Sprint("Run ", runs.Add(1)), nil }
+	hasRun := func(context.Context) (bool, error) { return runs.Load() > 0, nil }
 	fail := func(context.Context) (string, error) { return "", errors.New("<b>*no*</b>") }
 
 	return func(cfg *Config) {
 		cfg.Guide = []GuideStep{
 			{Title: "Ask", Text: "Type `/db` as *Ana*.", People: []string{"U0ANA", "U0LEE"}},
-			{Title: "Count", Text: "Press it.", Action: &GuideAction{Label: "Count now", Run: count}},
+			{Title: "Count", Text: "Press it.", Action: &GuideAction{Label: "Count now", Run: count}, IsDone: hasRun},
 			{Title: "Fail", Text: "Press it.", Action: &GuideAction{Label: "Fail now", Run: fail}},
 		}
 	}
@@ -89,6 +90,8 @@ func TestPageGuideSwitchesPeopleRunsActionsAndKeepsItsStep(t *testing.T) {
 	p.click(`[data-guide="next"]`)
 	p.click(`[data-guide="action"]`)
 	waitForText("Run 1")
+	waitForText("You have finished the tour.")
+	p.waitVisible(`[data-guide="step-2"] .done`)
 	p.pressEnter() // the button has kept the focus
 	waitForText("Run 2")
 

@@ -1,6 +1,7 @@
 package workspace
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -8,7 +9,11 @@ import (
 
 func (s *Server) userObject(a *app, p *Person) fields {
 	profile := fields{
-		"real_name": p.RealName, "real_name_normalized": p.RealName, "display_name": p.Name, "display_name_normalized": p.Name,
+		"real_name":               p.RealName,
+		"real_name_normalized":    p.RealName,
+		"display_name":            cmp.Or(p.DisplayName, p.Name),
+		"display_name_normalized": cmp.Or(p.DisplayName, p.Name),
+
 		"title": p.Title, "phone": "", "skype": "", "status_text": "", "status_emoji": "", "avatar_hash": "", "team": p.TeamID,
 	}
 	if p.Email != "" && a.hasScope("users:read.email") && p.Kind != External {

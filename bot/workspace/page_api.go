@@ -21,6 +21,7 @@ func (s *Server) addPageRoutes(mux *http.ServeMux) {
 		{"GET /page/boot", "as", "", (*Server).pageBootData},
 		{"GET /page/history", "as, channel, thread", "", (*Server).pageHistory},
 		{"GET /page/log", "", "", (*Server).pageLog},
+		{"GET /page/progress", "", "", (*Server).pageGuideProgress},
 		{"POST /page/say", "as, channel, thread_ts, text", "", (*Server).pageSay},
 		{"POST /page/action", "as, view_id, channel, message_ts, action, state", "", (*Server).pageBlockAction},
 		{"POST /page/view", "as, view_id, event, state", "", (*Server).pageViewEvent},

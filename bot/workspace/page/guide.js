@@ -2,9 +2,12 @@
 
 /**
  * step begins at 1. outcomes has the result of the last action of each step.
- * @type {{step: number, isFolded: boolean, outcomes: Map<number, {text: string, hasFailed: boolean}>}}
+ * @type {{
+ *   step: number, isFolded: boolean, outcomes: Map<number, {text: string, hasFailed: boolean}>,
+ *   doneSteps: number[], isFinished: boolean
+ * }}
  */
-const guide = { step: 1, isFolded: false, outcomes: new Map() };
+const guide = { step: 1, isFolded: false, outcomes: new Map(), doneSteps: [], isFinished: false };
 
 const guideSteps = () => state.boot.guide ?? [];
 
@@ -21,6 +24,17 @@ function drawGuide() {
 
   if (wasAtEnd) $("log").scrollTop = $("log").scrollHeight;
   if (focusedName) (find($("guide"), `[data-guide="${focusedName}"]`) ?? find($("guide"), "[aria-current]"))?.focus();
+}
+
+/** loadGuideProgress marks the finished steps. A failed or overtaken answer leaves the marks as they are. */
+async function loadGuideProgress() {
+  if (guideSteps().length === 0 || guide.isFinished) return;
+
+  const answer = await fetchJSON("/page/progress");
+  if (!answer.ok || answer.done.length <= guide.doneSteps.length) return;
+  guide.doneSteps = answer.done;
+  guide.isFinished = answer.finished;
+  drawGuide();
 }
 
 /** @param {number} number */
@@ -52,12 +66,12 @@ const guideStepButton = (step, number) =>
     {
       type: "button",
       class: "guide-step",
-      "aria-label": `Step ${number}: ${step.title}`,
+      "aria-label": `Step ${number}: ${step.title}${guide.doneSteps.includes(number) ? ", done" : ""}`,
       "aria-current": number === guide.step && "step",
       "data-guide": `step-${number}`,
       onclick: () => openGuideStep(number),
     },
-    span("guide-number", String(number)),
+    guide.doneSteps.includes(number) ? span("guide-number done", icon("check")) : span("guide-number", String(number)),
     span("guide-title", step.title),
   );
 
@@ -77,6 +91,7 @@ function guideBody(step) {
       hasNext && guideButton("next", "Next", () => openGuideStep(guide.step + 1)),
     ),
     outcome && div(`guide-outcome ${outcome.hasFailed ? "error" : "soft"}`, outcome.text),
+    guide.isFinished && div("guide-end", "You have finished the tour."),
   );
 }
 
@@ -98,6 +113,7 @@ async function runGuideAction() {
   guide.outcomes.set(step, { text, hasFailed: !answer.ok });
   drawGuide();
   announceStatus(text);
+  await loadGuideProgress();
 }
 
 /** @param {Refusal} refusal */

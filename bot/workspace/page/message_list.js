@@ -122,7 +122,7 @@ function drawMessages({ toEnd = false } = {}) {
     messages.length ? messageListItems(messages, false) : [{ key: "empty", parts: [state.channel, read], make: emptyChannelNode }],
   );
   if (toEnd || atEnd) log.scrollTop = log.scrollHeight;
-  else $("new-pill").hidden = log.dataset.length === String(messages.length) || $("new-pill").hidden === false;
+  else if (log.dataset.length !== String(messages.length)) $("new-pill").hidden = false;
   log.dataset.length = String(messages.length);
   focusLinkedMessage();
 }

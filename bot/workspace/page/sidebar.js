@@ -160,12 +160,13 @@ function drawPersonSwitch() {
   const person = currentPerson();
   const button = $("person-switch");
   if (!person) return replaceContent(button, "Choose who you are");
-  button.setAttribute("aria-label", `You are ${personName(person)}, ${personKindLabels[person.kind]}. Switch person`);
+  const role = (person.kind === "member" && person.title) || personKindLabels[person.kind];
+  button.setAttribute("aria-label", `You are ${personName(person)}, ${role}. Switch person`);
   button.dataset.user = person.id;
   replaceContent(
     button,
     avatar(messageSender({ user: person.id }), "small"),
-    span("person-words", el("bdi", { class: "strong" }, personName(person)), span("soft small", personKindLabels[person.kind])),
+    span("person-words", el("bdi", { class: "strong" }, personName(person)), span("soft small", role)),
     icon("down"),
   );
 }

@@ -40,6 +40,7 @@ const streamHandlers = {
     document.body.classList.remove("offline");
     document.body.dataset.live = state.as;
     reloadShownContent();
+    loadGuideProgress();
   },
   message: ({ message }) => {
     receiveMessage(message);
@@ -94,6 +95,7 @@ const arrivalCounts = new Map(); // by channel id: the number of messages from t
  * @param {Message} message
  */
 function receiveMessage(message) {
+  loadGuideProgress();
   arrivalCounts.set(message.channel, (arrivalCounts.get(message.channel) ?? 0) + 1);
   const messages = state.messages.get(message.channel);
   if (messages) storeMessage(messages, message);

@@ -182,6 +182,7 @@ interface Answers {
   "/page/say": { ts?: string };
   "/page/action": object;
   "/page/react": object;
+  "/page/progress": { done: number[]; finished: boolean };
   "/page/guide": { outcome: string };
   "/page/view": { response_action?: string; errors?: Record<string, string> };
   "/page/home": { view?: View };

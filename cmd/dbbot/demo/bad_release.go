@@ -18,6 +18,8 @@ const (
 	releaseTimeout = 45 * time.Second
 )
 
+var errNotLive = errors.New("the release is not live. To see what it waits for, type /db status shop")
+
 // badBuildPrefix begins the id of each build whose checkout fails.
 var badBuildPrefix = "dpl_" + badRelease.name
 
@@ -39,7 +41,7 @@ func (d *Demo) BreakCheckout(ctx context.Context) (outcome string, _ error) {
 	defer cancel()
 	for !s.isCheckoutFailing.Load() {
 		if !ops.Sleep(ctx, pushPollInterval) {
-			return "", errors.New("the release is not live. To see what it waits for, type /db status shop")
+			return "", errNotLive
 		}
 	}
 	return "It is live, and the checkout fails.", nil

@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/dbbot/dbbot/bot/workspace"
@@ -24,6 +25,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/statedb"
 
 	"filippo.io/age"
 	"golang.org/x/sync/errgroup"
@@ -54,6 +56,7 @@ type Demo struct {
 	shop      *demoShop
 	slack     localSlack
 	agentsURL string
+	state     atomic.Pointer[statedb.Store] // nil until dbbot is ready
 
 	pullRequestsURL string // empty without git
 }
@@ -151,6 +154,7 @@ func (c Command) startParts(ctx context.Context, d *Demo) error {
 	if !a.Health.WaitUntilReady(ctx) {
 		return nil // the group returns the error
 	}
+	d.state.Store(a.State.DeferredStore())
 	if backupError != nil && ctx.Err() == nil {
 		d.printProgress("could not take and verify last night's backup: %s", ops.Redact(backupError.Error()))
 	}

@@ -2,8 +2,12 @@ package demo
 
 import (
 	"context"
+	"slices"
 
 	"github.com/dbbot/dbbot/bot/workspace"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/audit"
 )
 
 // The engineer and the lead of the workspace's default seed.
@@ -14,82 +18,135 @@ const (
 
 var anaAndLee = []string{anaID, leeID}
 
-// listGuideSteps returns the steps that the page shows. A phone has room only for short titles.
+// listGuideSteps returns the steps that the page shows. A phone has room only for short titles. The test in the browser
+// follows each text: it types the code, presses the bold words, and acts as the person after "As".
 func (d *Demo) listGuideSteps() []workspace.GuideStep {
 	status := workspace.GuideStep{
-		Title: "Status", People: anaAndLee,
-		Text: "You are Ana, an engineer. Type `/db status shop` below, and press *Terminate*. " +
-			"Then *Approve* as Lee, a lead. A new status is green.",
-	}
-	steps := append([]workspace.GuideStep{status}, d.shop.listMigrationSteps()...)
-
-	steps = append(steps,
-		workspace.GuideStep{
-			Title: "Backup", People: []string{leeID},
-			Text: "Type `/db backup now shop` as Lee. dbbot tests the backup by restoring it.",
-		},
-		workspace.GuideStep{
-			Title: "Lost rows", People: anaAndLee,
-			Action: &workspace.GuideAction{Label: "Delete orders", Run: d.DeleteOrders},
-			Text: "Delete some orders. As Ana, type `/db restore shop`. " +
-				"Press *Restore to a copy*, then *Restore orders*. Lee approves both.",
-		},
-		workspace.GuideStep{
-			Title: "Query", People: []string{anaID},
-			Text: "Type `/db query SELECT name, country FROM customers LIMIT 3 shop`. " +
-				"Then try the hidden column `email`.",
-		},
-		workspace.GuideStep{
-			Title: "Rollback", People: anaAndLee,
-			Action: &workspace.GuideAction{Label: "Release a bug", Run: d.BreakCheckout},
-			Text:   "Release a bug. As Ana, type `/db status shop`, and press *Roll back*. Lee approves.",
-		},
-	)
-
-	// This step follows all releases, because its undone file holds them until somebody reverts it.
-	if d.shop.repositoryDir != "" {
-		steps = append(steps, d.shop.newUndoStep())
-	}
-
-	return append(steps, workspace.GuideStep{
-		Title: "Your project",
-		Text: "Run `go install ./cmd/dbbot` in the clone, then `~/go/bin/dbbot ask migrate plan` " +
-			"in your application's folder. It needs no Slack, and writes nothing to your server.",
-	})
-}
-
-func (d *demoShop) newUndoStep() workspace.GuideStep {
-	mergeSale := func(ctx context.Context) (string, error) { return d.mergeBranch(ctx, teapotSale) }
-	return workspace.GuideStep{
-		Title:  "Undo",
+		Title:  "Status",
 		People: anaAndLee,
-		Action: &workspace.GuideAction{Label: "Merge " + teapotSale.name, Run: mergeSale},
-		Text: "Merge a sale, and *Request it*. After Lee's approval, " +
-			"`/db query SELECT name, price FROM products ORDER BY price LIMIT 3 shop` shows free teapots. " +
-			"Press *Undo*, approve, and run the revert that your terminal shows.",
+		Text: "As Ana, an engineer, type `/db status shop` below, and press *Terminate*. " +
+			"Lee and Mia are the leads. As Lee, press *Approve*. Now `/db status shop` is green.",
+		IsDone: d.newRequestCheck(command.TerminateInfo),
 	}
+
+	return slices.Concat(
+		[]workspace.GuideStep{status}, d.listMigrationSteps(), d.listDataSteps(), d.listRepairSteps(),
+		[]workspace.GuideStep{{
+			Title: "Your project",
+			Text: "Run `go install ./cmd/dbbot` in the clone, then `~/go/bin/dbbot ask migrate plan` " +
+				"in your application's folder. It needs no Slack, and writes nothing to your server.",
+		}})
 }
 
-func (d *demoShop) listMigrationSteps() []workspace.GuideStep {
-	if d.repositoryDir == "" {
+func (d *Demo) listMigrationSteps() []workspace.GuideStep {
+	s := d.shop
+	if s.repositoryDir == "" {
 		return []workspace.GuideStep{{
-			Title: "Migration", People: anaAndLee,
-			Text: "Type `/db migrate up shop` as Ana. Then press *Approve* as Lee.",
+			Title:  "Migration",
+			People: anaAndLee,
+			Text:   "As Ana, type `/db migrate up shop`. As Lee, press *Approve*.",
+			IsDone: d.newRequestCheck(command.MigrateUpInfo),
 		}}
 	}
 
-	mergeMistake := func(ctx context.Context) (string, error) { return d.mergeBranch(ctx, renameStock) }
-	return []workspace.GuideStep{
-		{
-			Title:  "Mistake",
-			Action: &workspace.GuideAction{Label: "Merge " + renameStock.name, Run: mergeMistake},
-			Text:   "This branch renames a column by dropping it. dbbot's card shows the loss before anything runs.",
-		},
-		{
-			Title: "Migration", People: anaAndLee,
-			Action: &workspace.GuideAction{Label: "Revert and merge", Run: d.replaceMistakeWithGiftNotes},
-			Text: "Revert the mistake, and merge a new column. Press *Request it* as Ana, and *Approve* as Lee. " +
-				"The release follows.",
-		},
+	return []workspace.GuideStep{{
+		Title:  "Mistake",
+		Action: s.newMergeAction(renameStock),
+		Text: "Press *Merge rename-stock*. This branch renames a column by dropping it. " +
+			"dbbot's card shows the loss before anything runs.",
+		IsDone: func(ctx context.Context) (bool, error) { return s.containsCommit(ctx, "main", renameStock), nil },
+	}, {
+		Title:  "Migration",
+		People: anaAndLee,
+		Action: &workspace.GuideAction{Label: "Revert and merge", Run: s.replaceMistakeWithGiftNotes},
+		Text: "*Revert and merge* replaces the mistake with a new column. As Ana, press *Request it*. " +
+			"As Lee, *Approve*. The release follows.",
+		IsDone: d.newRequestCheck(command.MigrateUpInfo, giftNotes),
+	}}
+}
+
+func (d *Demo) listDataSteps() []workspace.GuideStep {
+	return []workspace.GuideStep{{
+		Title:  "Backup",
+		People: []string{leeID},
+		Text:   "As Lee, type `/db backup now shop`. dbbot tests the backup by restoring it.",
+		IsDone: d.newRequestCheck(command.BackupNowInfo),
+	}, {
+		Title:  "Lost rows",
+		People: anaAndLee,
+		Action: &workspace.GuideAction{Label: "Delete orders", Run: d.DeleteOrders},
+		Text: "Press *Delete orders*. As Ana, type `/db restore shop`, and press *Restore to a copy*. " +
+			"As Lee, *Approve*. As Ana, press *Restore orders*. As Lee, *Approve*.",
+		IsDone: d.newRequestCheck(command.RestoreRowsInfo),
+	}, {
+		Title: "Query",
+		Text: "Type `/db query SELECT name, country FROM customers LIMIT 3 shop`. " +
+			"Then try a hidden column: `/db query SELECT email FROM customers shop`.",
+		IsDone: func(ctx context.Context) (bool, error) { return d.isRecorded(ctx, audit.RowsQueried, nil) },
+	}}
+}
+
+func (d *Demo) listRepairSteps() []workspace.GuideStep {
+	s := d.shop
+	steps := []workspace.GuideStep{{
+		Title:  "Rollback",
+		People: anaAndLee,
+		Action: &workspace.GuideAction{Label: "Release a bug", Run: d.BreakCheckout},
+		Text: "Press *Release a bug*. As Ana, type `/db status shop`, and press *Roll back*. As Lee, *Approve*. " +
+			"Ben then builds a fix. As Ana, press *Promote deployment*. As Lee, *Approve*.",
+		IsDone: d.newRequestCheck(command.DeployPromoteInfo),
+	}}
+	if s.repositoryDir == "" {
+		return steps
 	}
+
+	// These steps follow all releases, because the undone file holds releases until it is reverted.
+	return append(steps, workspace.GuideStep{
+		Title:  "Undo",
+		People: anaAndLee,
+		Action: s.newMergeAction(teapotSale),
+		Text: "Press *Merge teapot-sale*. As Ana, *Request it*. As Lee, *Approve*. " +
+			"`/db query SELECT name, price FROM products ORDER BY price LIMIT 3 shop` shows free teapots. " +
+			"As Ana, press *Undo*. As Lee, *Approve*, and enter `shop`.",
+		IsDone: d.newRequestCheck(command.MigrateDownInfo, teapotSale),
+	}, workspace.GuideStep{
+		Title:  "Revert",
+		Action: &workspace.GuideAction{Label: "Revert the sale", Run: s.revertSale},
+		Text: "Releases wait while git has the undone migration. Press *Revert the sale*. " +
+			"Now `/db status shop` is green.",
+		IsDone: func(ctx context.Context) (bool, error) {
+			return s.containsCommit(ctx, "main", teapotSale) && !s.isMigrationMerged(teapotSaleMigration), nil
+		},
+	})
+}
+
+func (d *demoShop) newMergeAction(c shopCommit) *workspace.GuideAction {
+	merge := func(ctx context.Context) (string, error) { return d.mergeBranch(ctx, c) }
+	return &workspace.GuideAction{Label: "Merge " + c.name, Run: merge}
+}
+
+// newRequestCheck returns a check that a request of the command has succeeded, and that main contains the commits.
+func (d *Demo) newRequestCheck(info command.CommandInfo, commits ...shopCommit) func(context.Context) (bool, error) {
+	hasSucceeded := func(e audit.Entry) bool {
+		return e.Command == info.Path && e.ToState == string(approval.Succeeded)
+	}
+
+	return func(ctx context.Context) (bool, error) {
+		if slices.ContainsFunc(commits, func(c shopCommit) bool { return !d.shop.containsCommit(ctx, "main", c) }) {
+			return false, nil
+		}
+		return d.isRecorded(ctx, string(approval.EventFinished), hasSucceeded)
+	}
+}
+
+// isRecorded reports whether the audit log has an entry of the event. isWanted may be nil.
+func (d *Demo) isRecorded(ctx context.Context, event string, isWanted func(audit.Entry) bool) (bool, error) {
+	store := d.state.Load()
+	if store == nil {
+		return false, nil
+	}
+
+	filter := audit.Filter{Events: []string{event}, Limit: command.MaxSearchedRequests}
+	entries, err := store.ListAuditEntries(ctx, filter)
+	return slices.ContainsFunc(entries, func(e audit.Entry) bool { return isWanted == nil || isWanted(e) }), err
 }

@@ -15,114 +15,6 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/browsertest"
 )
 
-// With -update, the test writes the pictures of the status and of the harmful card.
-func TestPageStepsLeadFromStatusToOwnProjectInBrowser(t *testing.T) {
-	testkit.SkipIfShort(t)
-	t.Parallel()
-	programtest.ReserveDemoSlot(t)
-
-	browser := browsertest.Start(t)
-	demo, log := startDemoProcess(t, createOpenTempDir(t))
-	address := programtest.WaitForLog(t, log, `Open (http://\S+) and type`)
-	page := openPage(t, browser, 380, 800, address+"?theme=light")
-
-	page.waitUntil(`document.title.includes("#orders")`)
-
-	page.followStatusStep()
-	page.followMistakeStep()
-	page.followMigrationStep()
-	runPrintedCommand(t, log, "merge a migration")
-	page.followBackupStep()
-	page.followLostRowsStep()
-	page.followQueryStep()
-	page.followRollbackStep()
-	page.followUndoStep(log)
-
-	page.openNextStep("Your project")
-	page.expectText("#guide", "dbbot ask migrate plan")
-	interruptDemo(t, demo, log)
-}
-
-func (b *browserPage) followStatusStep() {
-	const blocked = "blocks 1 session"
-	b.typeCommandOfStep()
-	b.waitForMessage(blocked)
-	b.expectButtonInSight(blocked, "Terminate")
-	b.pressButtonOfStep(blocked, "Terminate")
-	b.confirmDialog()
-	b.approveAsLee("Request #1")
-
-	b.typeCommandOfStep()
-	b.waitForMessage("🟢") // its title depends on whether dbbot has compared the statements yet
-}
-
-func (b *browserPage) followMistakeStep() {
-	const mistake = "DROP COLUMN stock"
-	b.openNextStep("Mistake")
-	b.pressAction("Merged rename-stock")
-	b.expectEvidenceOfMistake(b.waitForMessage(mistake))
-	b.saveReadmePicture(mistake, "../docs/pictures/migration.png")
-}
-
-func (b *browserPage) followMigrationStep() {
-	b.openNextStep("Migration")
-	b.pressAction("Merged gift-notes")
-	b.pressAction("already merged")
-	b.pressButtonOfStep("ADD COLUMN gift_note", "Request it")
-	b.approveAsLee("Request #2")
-	b.waitForMessage("The release “Gift notes” of web ")
-	b.waitForMessage("“Gift notes” is live. Its migrations ran first.")
-}
-
-func (b *browserPage) followBackupStep() {
-	b.openNextStep("Backup")
-	b.switchPersonInGuide(leeID)
-	b.typeCommandOfStep()
-	b.expectText(b.waitForMessage("Request #3 · succeeded"), "(?i)verified")
-}
-
-func (b *browserPage) followLostRowsStep() {
-	b.openNextStep("Lost rows")
-	b.pressAction("Deleted 213 orders")
-	b.pressAction("already deleted")
-	b.switchPersonInGuide(anaID)
-	b.typeCommandOfStep()
-	b.pressButtonOfStep("Your data may still exist", "Restore to a copy")
-	b.approveAsLee("Request #4")
-	b.pressButtonOfStep("Request #4 · succeeded", "Restore orders")
-	b.confirmDialog()
-	b.approveAsLee("Request #5")
-
-	b.typeCommand("/db query SELECT count(*) AS returned_items FROM order_items WHERE order_id % 330 = 1 shop")
-	b.waitUntil(`/returned_items\s+426/.test(document.querySelector("#log").innerText)`)
-}
-
-func (b *browserPage) followQueryStep() {
-	b.openNextStep("Query")
-	b.typeCommandOfStep()
-	b.expectText(b.waitForMessage("3 rows from customers"), "Ben Baker")
-	b.typeCommand("/db query SELECT email FROM customers LIMIT 3 shop")
-	b.waitForMessage("customers.email is hidden")
-}
-
-func (b *browserPage) followRollbackStep() {
-	const status = "Roll back to"
-	b.openNextStep("Rollback")
-	b.pressAction("the checkout fails")
-	b.typeCommandOfStep()
-	b.expectText(b.waitForMessage(status), "orders.basket")
-	b.expectButtonInSight(status, "Roll back to")
-	b.resizeScreen(420, 1400) // a picture needs the whole message
-	b.saveMessagePicture(status, "../docs/pictures/status.png")
-	b.resizeScreen(380, 800)
-	b.pressButtonOfStep(status, "Roll back")
-	b.approveAsLee("Request #6")
-	b.expectText(b.waitForMessage("Request #6 · succeeded"), "“Gift notes” is live")
-
-	b.pressInMessage("A deployment of web waits", "Promote deployment")
-	b.approveAsLee("Request #7")
-}
-
 func TestPageLeadsOnAfterApprovedMistakeInBrowser(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
@@ -165,15 +57,17 @@ func (b *browserPage) confirmDialog() {
 	b.click(`[data-testid="confirm-yes"]`)
 }
 
+func (b *browserPage) submitForm(text string) {
+	b.Helper()
+	b.click(".modal-form input")
+	b.typeKeys(text)
+	b.click(`[data-testid="modal-submit"]`)
+}
+
 func (b *browserPage) typeCommand(line string) {
 	b.Helper()
 	b.click("#composer-text")
 	b.typeKeys(line + "\r")
-}
-
-func (b *browserPage) typeCommandOfStep() {
-	b.Helper()
-	b.typeCommand(b.readText("#guide code"))
 }
 
 // openNextStep also checks that the steps fit the screen, and leave most of it to the messages.
@@ -204,9 +98,7 @@ func (b *browserPage) approveLossAsLee(request string) {
 
 	b.switchPersonInGuide(leeID)
 	b.pressInMessage(request+" · pending", "Approve")
-	b.click(".modal-form input")
-	b.typeKeys("shop")
-	b.click(`[data-testid="modal-submit"]`)
+	b.submitForm("shop")
 	b.waitForMessage(request + " · succeeded")
 	b.switchPersonInGuide(anaID)
 }

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops"
 )
 
 const mergeTimeout = time.Minute
@@ -75,7 +77,7 @@ func (d *demoShop) replaceMistakeWithGiftNotes(ctx context.Context) (outcome str
 	if err := d.runSession(ctx, clientSession{"demo", "shop", checkMistakeHasNotRun}); err != nil {
 		return "", err
 	}
-	if err := d.revertMistake(ctx); err != nil {
+	if err := d.revertMigration(ctx, renameStock, renameStockMigration); err != nil {
 		return "", err
 	}
 	return d.mergeBranch(ctx, giftNotes)
@@ -92,18 +94,51 @@ func checkMistakeHasNotRun(ctx context.Context, conn *pgx.Conn) error {
 	return err
 }
 
-// revertMistake does nothing unless main has the migration of renameStock.
-func (d *demoShop) revertMistake(ctx context.Context) error {
+// revertSale returns when the revert is live. It refuses before the Undo, because a revert brings no prices back.
+func (d *demoShop) revertSale(ctx context.Context) (outcome string, _ error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
+	defer cancel()
+
+	if !d.containsCommit(ctx, "main", teapotSale) {
+		return "", errors.New("the sale is not merged. Do the step Undo first")
+	}
+	if err := d.runSession(ctx, clientSession{"demo", "shop", checkNothingIsFree}); err != nil {
+		return "", err
+	}
+	if err := d.revertMigration(ctx, teapotSale, teapotSaleMigration); err != nil {
+		return "", err
+	}
+
+	newest, err := d.runGit(ctx, "rev-parse", "main")
+	for err == nil && d.Vercel.Live().SHA != newest {
+		if !ops.Sleep(ctx, pushPollInterval) {
+			err = errNotLive
+		}
+	}
+	return "The revert is live.", err
+}
+
+func checkNothingIsFree(ctx context.Context, conn *pgx.Conn) error {
+	var isFree bool
+	err := conn.QueryRow(ctx, "SELECT EXISTS (SELECT FROM products WHERE price = 0)").Scan(&isFree)
+	if isFree {
+		return errors.New("the teapots are still free. First press Undo on the migration's card")
+	}
+	return err
+}
+
+// revertMigration reverts a commit. It does nothing unless main has the commit's migration, which has this number.
+func (d *demoShop) revertMigration(ctx context.Context, c shopCommit, number int) error {
 	d.mergeMutex.Lock()
 	defer d.mergeMutex.Unlock()
 
-	if err := d.checkIsOnMain(ctx); err != nil || !d.isMigrationMerged(renameStockMigration) {
+	if err := d.checkIsOnMain(ctx); err != nil || !d.isMigrationMerged(number) {
 		return err
 	}
 
-	output, err := d.newGitCommand(ctx, "revert", "--no-edit", d.commitIDs[renameStock.name]).CombinedOutput()
+	output, err := d.newGitCommand(ctx, "revert", "--no-edit", d.commitIDs[c.name]).CombinedOutput()
 	if err != nil {
-		return fmt.Errorf("git could not revert %s: %w\n%s", renameStock.name, err, output)
+		return fmt.Errorf("git could not revert %s: %w\n%s", c.name, err, output)
 	}
 	return nil
 }

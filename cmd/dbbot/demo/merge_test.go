@@ -123,7 +123,7 @@ func TestMergeButtonKeepsWorkOfTheUser(t *testing.T) {
 
 func TestGuideOffersNoMergeWithoutGit(t *testing.T) {
 	t.Parallel()
-	steps := new(demoShop).listMigrationSteps()
+	steps := (&Demo{shop: &demoShop{}}).listMigrationSteps()
 
 	if len(steps) != 1 || steps[0].Action != nil || !strings.Contains(steps[0].Text, "/db migrate up shop") {
 		t.Errorf("steps = %+v, want a typed migration instead of merges", steps)
@@ -133,12 +133,12 @@ func TestGuideOffersNoMergeWithoutGit(t *testing.T) {
 func TestRevertRemovesOnlyTheMistakeAndOnlyOnce(t *testing.T) {
 	t.Parallel()
 	r := createShopRepository(t)
-	testkit.FailOnError(t, r.revertMistake(t.Context()))
+	testkit.FailOnError(t, r.revertMigration(t.Context(), renameStock, renameStockMigration))
 
 	r.mustRunGit("merge", giftNotes.name)
 	r.mustRunGit("merge", renameStock.name)
 	for range 2 {
-		testkit.FailOnError(t, r.revertMistake(t.Context()))
+		testkit.FailOnError(t, r.revertMigration(t.Context(), renameStock, renameStockMigration))
 		if changes := r.mustRunGit("diff", "--name-only", giftNotes.name); changes != "" {
 			t.Errorf("files that differ from %s = %q, want none", giftNotes.name, changes)
 		}

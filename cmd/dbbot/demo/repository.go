@@ -44,6 +44,8 @@ const renameStockMigration = 7
 // The migration of teapotSale passes its checks, but its integer division makes the teapots free.
 var teapotSale = shopCommit{"teapot-sale", "Ana", "Take 20% off teapots", "000008*", 0}
 
+const teapotSaleMigration = 8
+
 // The checkout of badRelease uses a column that goodRelease has dropped. checkoutFix follows it.
 var (
 	badRelease  = shopCommit{"checkout", "Ben", "Checkout: one request less", "", 0}

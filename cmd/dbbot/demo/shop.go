@@ -233,12 +233,14 @@ func (d *demoShop) applyInitialMigrations(ctx context.Context) error {
 		return err
 	}
 
-	const firstRequest = 1
+	const earlierRequest = 1000 // no request of the tour gets this number, so that no Undo includes these files
 	c, err := apply.Open(ctx, apply.Options{
 		Alias:   "shop",
 		URL:     d.databaseURL(d.ownerRole, "shop"),
 		Tool:    d.tool,
-		Request: firstRequest, RequestedAt: time.Now().Add(-lastMigrationAge),
+		Request: earlierRequest,
+
+		RequestedAt: time.Now().Add(-lastMigrationAge),
 	})
 	if err != nil {
 		return err

@@ -28,6 +28,9 @@ func (d *Demo) startLocalSlack(listener net.Listener) error {
 	}
 
 	cfg.Channels = putStoryChannelFirst(cfg.Channels)
+	for i, person := range cfg.People {
+		cfg.People[i].DisplayName = person.RealName
+	}
 	cfg.Guide = d.listGuideSteps()
 	space := workspace.New(cfg)
 	d.serveUntilCleanup(listener, space.Handler())
