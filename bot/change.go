@@ -34,7 +34,7 @@ func (b *Bot) requestChange(ctx context.Context, state StateDB, in Invocation) {
 		c.recordRefusal()
 		note = errorView(r.err, r.reference)
 	}
-	if note.Lead == nil && r.hasWaited {
+	if note.Lead == nil && r.hasWaited && in.Location.MessageTimestamp != "" {
 		r.sendView(r.replyPrivately, answer.View{Lead: answer.Textf("Your request %s %s", c.request.ID, PostedText)})
 	}
 	if note.Lead == nil || r.sendView(r.replyPrivately, note) {

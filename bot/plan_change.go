@@ -17,7 +17,7 @@ func (c *changeRequest) planChange() (command.PlannedChange[json.RawMessage], er
 
 func (c *changeRequest) showPlanningProgress() (stop func()) {
 	database := answer.ShortName(c.call.Targets[0].Database)
-	text := answer.Textf("%s checking what this would do to %s. The result follows.", WaitingText, database)
+	text := answer.Textf("If you see no result yet, %s checking what this would do to %s.", WaitingText, database)
 	return c.showProgress(command.NewPartialAnswer(nil), text)
 }
 

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 )
@@ -33,9 +34,19 @@ func TestLongPlanIsAnnouncedAndContinuesUntilItsLimit(t *testing.T) {
 			if strings.HasPrefix(reply, stillPlanning) != want.isAnnounced || isRequested != want.isRequested || hasTimedOut == isRequested {
 				t.Errorf("a plan of %s: reply = %q, requested: %t; want %+v", duration, reply, isRequested, want)
 			}
-			if strings.HasSuffix(reply, planningReply) {
-				t.Errorf("a plan of %s: reply = %q, want that the result follows", duration, reply)
-			}
 		})
 	}
+}
+
+func TestWaitingMessageIsNotTheLastOneAfterClick(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newChangeFixture(t)
+		w.plan = func(ctx context.Context) (command.PlannedChange[json.RawMessage], error) {
+			ops.Sleep(ctx, time.Minute)
+			return newPlan("to version 7"), ctx.Err()
+		}
+
+		click := chat.Location{Team: testTeam, Channel: "C0ORDERS", MessageTimestamp: "1.1"}
+		expectLines(t, w.requestChangeIn("U0ANA", "up orders", click), planningReply, "Your request #1 is posted.")
+	})
 }

@@ -172,7 +172,8 @@ func (i *interaction) runQuestion(call command.BoundCall, asker command.Asker, t
 		asker.SendFile = i.sendFileToAsker
 	}
 	asker.PartialAnswer = command.NewPartialAnswer(awaited)
-	defer i.showProgress(asker.PartialAnswer, answer.Textf("%s %s. The answer follows.", WaitingText, activity))()
+	waitingText := answer.Textf("If you see no answer yet, %s %s.", WaitingText, activity)
+	defer i.showProgress(asker.PartialAnswer, waitingText)()
 
 	read := func() (answer.View, error) { return call.Answer(i.ctx, asker, targets) }
 	view, err := runWithDeadline(i, fmt.Sprintf("“%s” did not answer in time.", call.Path), read)

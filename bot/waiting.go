@@ -23,9 +23,9 @@ const (
 	// minWaitingDelay applies if the time has passed before the work begins, so that a quick answer is the only message.
 	minWaitingDelay = 300 * time.Millisecond
 
-	// WaitingText begins a sentence of every message that a complete answer follows.
+	// WaitingText is in every message that a complete answer follows. Slack cannot remove most of these messages.
 	WaitingText = "dbbot is still"
-	// PostedText ends the reply that follows such a message if the answer is a card.
+	// PostedText ends the reply that follows such a message after a click, because the card may be further up.
 	PostedText = "is posted."
 )
 
@@ -73,7 +73,7 @@ func (i *interaction) sendWaitingMessages(ctx context.Context, partial *command.
 		}
 	}
 
-	note := answer.PlainText(WaitingText + " reading. The complete answer follows.")
+	note := answer.Textf("If you see no complete answer yet, %s reading.", WaitingText)
 	i.sendView(i.sendWaitingMessage, partial.BuildView().WithNotes(note))
 }
 

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	readingReply  = "dbbot is still reading orders and reporting. The answer follows."
-	planningReply = "dbbot is still checking what this would do to orders. The result follows."
+	readingReply  = "If you see no answer yet, dbbot is still reading orders and reporting."
+	planningReply = "If you see no result yet, dbbot is still checking what this would do to orders."
 	partialReply  = "No problem found in 1 of 2 databases so far"
 	completeReply = "read: orders and reporting [Refresh] [Share]"
 )
