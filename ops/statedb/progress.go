@@ -34,6 +34,12 @@ func (s *Store) SetRunningView(ctx context.Context, id approval.RequestID, fence
 	return err
 }
 
+// LetOthersRun lets other requests run beside a running one. The search for orphaned work starts those that wait.
+func (s *Store) LetOthersRun(ctx context.Context, id approval.RequestID, fence int64) error {
+	_, err := s.exec(ctx, "UPDATE dbbot.requests SET lets_others_run = true WHERE id = $1 AND fence = $2", id, fence)
+	return err
+}
+
 func (t *transaction) commitProgress(
 	ctx context.Context, id approval.RequestID, fence int64, p approval.Progress,
 ) (cancellation *approval.Cancellation, err error) {
@@ -109,7 +115,8 @@ var orphanedWorkSQL = []string{
 	`SELECT id FROM dbbot.requests WHERE state = 'running' AND worker NOT IN (` + livingWorkersSQL + `) ORDER BY id LIMIT $1`,
 	`SELECT id FROM dbbot.requests r WHERE state = 'approved'
 		AND (worker = 0 AND moved < now() - interval '` + claimTimeout + `' OR worker <> 0 AND worker NOT IN (` + livingWorkersSQL + `))
-		AND NOT (waits_for <> 0 AND EXISTS (SELECT FROM dbbot.requests h WHERE h.id = r.waits_for AND h.state = 'running')) ORDER BY id LIMIT $1`,
+		AND NOT EXISTS (SELECT FROM dbbot.requests WHERE id = r.waits_for AND ` + blockingRequestSQL + `)
+		ORDER BY id LIMIT $1`,
 	`SELECT id FROM dbbot.requests WHERE ` + overdueRequestSQL + ` ORDER BY id LIMIT $1`,
 	`SELECT id FROM dbbot.messages WHERE sent < wanted AND NOT lost AND due < now() - interval '` + sendTimeout + `'
 		AND (leased IS NULL OR leased < now()) ORDER BY due LIMIT $1`,

@@ -217,7 +217,8 @@ func (t *transaction) applyAndCommitTransition(
 
 // blockingRequestSQL matches the running request for which the other requests on its database wait. The unique index
 // requests_running has the same condition.
-const blockingRequestSQL = "state = 'running' AND command NOT IN ('cancel', 'terminate', 'series')"
+const blockingRequestSQL = "state = 'running' AND command NOT IN ('cancel', 'terminate', 'series') " +
+	"AND NOT lets_others_run"
 
 var errDatabaseBusy = errors.New("another request runs on this database")
 

@@ -44,6 +44,17 @@ func (s *Service) FindUrgentRequest(ctx context.Context, r approval.Request) app
 	return requests.FindUrgentRequest(approved, r)
 }
 
+// LetOthersRun lets the other requests on the database of r start. If that fails, they wait until r has ended.
+func (s *Service) LetOthersRun(ctx context.Context, r approval.Request) {
+	state, err := s.CurrentStore()
+	if err == nil {
+		err = state.LetOthersRun(ctx, r.ID, r.Fence)
+	}
+	if err != nil {
+		s.log.Warn("other requests wait for the whole run", "request", int64(r.ID), "error", err)
+	}
+}
+
 // IsStopping reports whether the program was told to stop.
 func (s *Service) IsStopping() bool {
 	o := s.active.Load()
