@@ -29,6 +29,8 @@ type catalog struct {
 	maxRows int               // that one search may find
 
 	locksRows bool // other sessions cannot change the rows that a search has found, or add rows that refer to them
+	// needsExactRows is for a statement that fails unless it changes all rows that a search has found.
+	needsExactRows bool
 
 	earlier []*changeSet // in a preview: what the statements before this one will have changed
 	plan    *writePlan   // while it searches for the other rows that refer to its own

@@ -158,7 +158,7 @@ var ErrTooManyRows = errors.New("too many rows")
 func tooManyRowsError(limit int) error {
 	return &ops.Error{
 		Message: fmt.Sprintf("This affects more than %s, the most that dbbot can undo.", ops.FormatCount(limit, "row")),
-		Hint:    "Change fewer rows at a time, or write a migration that works in steps.",
+		Hint:    "Change fewer rows at a time. One UPDATE or DELETE on its own can change more, in batches.",
 		Cause:   ErrTooManyRows,
 	}
 }

@@ -148,6 +148,6 @@ func (u UndoTable) RunInSeries(series UndoTable, limits SeriesLimits, statements
 		if err := series.checkSize(ctx, tx, maxUndoBytes); err != nil {
 			return err
 		}
-		return series.setReaders(ctx, tx, ops.Map(changed, func(t ChangedTable) string { return t.Table }))
+		return setReaders(ctx, tx, series.String(), ops.Map(changed, func(t ChangedTable) string { return t.Table }))
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
-// MaxRows is how many rows one request may change, because dbbot saves them all. Larger changes belong into a migration that runs in steps.
+// MaxRows is how many rows one transaction may change, because dbbot saves them all. Batches can change more.
 const MaxRows = 100_000
 
 // Statement is an INSERT, UPDATE or DELETE.
@@ -22,6 +22,7 @@ type Statement struct {
 	Node        *pg.Node
 	SQL         string
 	MayShowKeys bool // the policy allows messages with keys that say something about people
+	StartsOver  bool // a preview of batches ignores how far an earlier run has come
 
 	ApprovedTriggers TriggerEffect // of the preview; the statement fails if triggers change other tables
 }
@@ -88,6 +89,10 @@ func (s Statements) PreviewEffects(ctx context.Context, tx *pgx.Conn) (effects [
 }
 
 func (s Statement) previewUpdateOrDelete(ctx context.Context, c *catalog) (effect StatementEffect, err error) {
+	if err := s.checkNoUnfinishedBatches(ctx, c); err != nil {
+		return effect, err
+	}
+
 	parts := s.split()
 	if err := parts.checkCondition(ctx, c.conn); err != nil {
 		return effect, err
@@ -121,6 +126,7 @@ func (s Statement) previewUpdateOrDelete(ctx context.Context, c *catalog) (effec
 // if a statement changes other rows than those that were saved or approved.
 func (u UndoTable) SaveRowsThenRunStatements(statements Statements, maxRows int64, result *ChangeResult) TxFunc {
 	return u.recordChange(result, func(ctx context.Context, c *catalog) error {
+		c.needsExactRows = true
 		if err := connect.ExecScript(ctx, c.conn, u.addKeySQL()); err != nil { // several statements may save one row
 			return err
 		}
@@ -325,8 +331,16 @@ func (s statementParts) readOwnKeys(ctx context.Context, c *catalog, t *table) (
 	}
 
 	const lockedKeysSQL = "SELECT k.id FROM %s, LATERAL (SELECT FROM %s t WHERE %s OFFSET 0 %s) t"
-	sql = fmt.Sprintf(lockedKeysSQL, givenKeysSQL, t.Name, t.hasKeySQL(), c.lockSQL(t, s.setColumns))
-	return pgx.CollectRows(byLookups.query(ctx, c.conn, sql, keys), pgx.RowTo[string])
+	lockSQL := fmt.Sprintf(lockedKeysSQL, givenKeysSQL, t.Name, t.hasKeySQL(), c.lockSQL(t, s.setColumns))
+	locked, err := pgx.CollectRows(byLookups.query(ctx, c.conn, lockSQL, keys), pgx.RowTo[string])
+	if err != nil || !c.needsExactRows || s.where == nil {
+		return locked, err
+	}
+
+	// Until the lock, the application could change a row so that it no longer matches.
+	keys, err = queryTexts(ctx, c.conn, sql)
+	isLocked := ops.NewSet(locked)
+	return ops.Filter(keys, func(key string) bool { return isLocked[key] }), err
 }
 
 // relationAlias returns the name by which a statement refers to its table.

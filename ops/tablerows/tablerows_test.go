@@ -61,7 +61,7 @@ CREATE SCHEMA dbbot_migrations;`
 const allRowsSQL = `SELECT concat((SELECT string_agg(t::text, ' ' ORDER BY id) FROM "Carts" t), (SELECT string_agg(t::text, ' ' ORDER BY cart, n) FROM items t),
 	(SELECT string_agg(t::text, ' ' ORDER BY id) FROM gifts t), (SELECT string_agg(t::text, ' ' ORDER BY id) FROM days t), (SELECT string_agg(t::text, ' ' ORDER BY id) FROM tree t), (SELECT string_agg(t::text, ' ' ORDER BY id) FROM shops t))`
 
-func runInTransaction(t *testing.T, conn *pgx.Conn, run tablerows.TxFunc) error {
+func runInTransaction(t testing.TB, conn *pgx.Conn, run tablerows.TxFunc) error {
 	t.Helper()
 	if _, err := conn.Exec(t.Context(), "BEGIN"); err != nil {
 		t.Fatal(err)
@@ -85,7 +85,7 @@ func readText(t *testing.T, conn *pgx.Conn, sql string) (found string) {
 	return found
 }
 
-func parseStatement(t *testing.T, sql string) *pg.Node {
+func parseStatement(t testing.TB, sql string) *pg.Node {
 	t.Helper()
 	tree, err := pg.Parse(sql)
 	if err != nil {

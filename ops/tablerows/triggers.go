@@ -49,18 +49,28 @@ type triggerSearch struct {
 	written          map[*table]writeKinds // by functions, or by foreign keys after them
 	visitedFunctions map[int64]bool
 	isIncomplete     bool
+
+	followsReads bool    // also read the functions that cannot write, and fill read
+	read         []int64 // the tables and views that functions read
+}
+
+func newTriggerSearch(c *catalog) *triggerSearch {
+	return &triggerSearch{catalog: c, written: map[*table]writeKinds{}, visitedFunctions: map[int64]bool{}}
 }
 
 // searchTriggers follows the triggers of the events, and the functions that a statement calls. sql may be empty.
 func searchTriggers(ctx context.Context, c *catalog, events []tableEvent, sql string) (*triggerSearch, error) {
-	search := &triggerSearch{catalog: c, written: map[*table]writeKinds{}, visitedFunctions: map[int64]bool{}}
+	search := newTriggerSearch(c)
 	for _, event := range events {
 		if err := search.visitEvent(ctx, event); err != nil {
 			return nil, err
 		}
 	}
-	found := effects.NewReader(nil).ReadFile("", script.Parse([]byte(sql)))
-	return search, search.visitCalls(ctx, found, "")
+	return search, search.visitStatement(ctx, sql)
+}
+
+func (t *triggerSearch) visitStatement(ctx context.Context, sql string) error {
+	return t.visitCalls(ctx, effects.NewReader(nil).ReadFile("", script.Parse([]byte(sql))), "")
 }
 
 func (t *triggerSearch) visitEvent(ctx context.Context, event tableEvent) error {
@@ -109,6 +119,13 @@ func (t *triggerSearch) visitFunction(ctx context.Context, oid int64) (isCompile
 	if hasUnknown && unknown.Code != "" && (language == "sql" || language == "plpgsql") {
 		found = effects.ScanCode(unknown.Code)
 	}
+	reads := ops.Filter(found, func(e effects.Effect) bool { return t.followsReads && e.Is(effects.Read) })
+	read, err := t.resolveNames(ctx, resolveTablesSQL, reads, searchPath)
+	if err != nil {
+		return false, err
+	}
+	t.read = append(t.read, read...)
+
 	for _, e := range found {
 		t.isIncomplete = t.isIncomplete || e.Is(effects.Unknown)
 		if !e.WritesRows() {
@@ -137,7 +154,11 @@ var kindsOfActions = map[effects.Action]writeKinds{
 
 func (t *triggerSearch) visitCalls(ctx context.Context, found []effects.Effect, searchPath string) error {
 	calls := ops.Filter(found, func(e effects.Effect) bool { return e.Is(effects.Call) })
-	oids, err := t.resolveNames(ctx, resolveFunctionsSQL, calls, searchPath)
+	sql := resolveFunctionsSQL
+	if !t.followsReads {
+		sql += " AND p.provolatile = 'v'" // only a volatile function can write
+	}
+	oids, err := t.resolveNames(ctx, sql, calls, searchPath)
 	if err != nil {
 		return err
 	}
@@ -191,9 +212,8 @@ const (
 	resolveTablesSQL = "SELECT c.oid::bigint FROM " + givenNamesSQL + ` JOIN pg_catalog.pg_class c ON c.relname = given.name
 		JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE c.relkind IN ('r', 'p', 'v', 'f') AND ` + hasSchemaSQL
 
-	// Only a volatile function can write.
 	resolveFunctionsSQL = "SELECT DISTINCT p.oid::bigint FROM " + givenNamesSQL + ` JOIN pg_catalog.pg_proc p ON p.proname = given.name
-		JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace WHERE p.provolatile = 'v' AND ` + hasSchemaSQL
+		JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace WHERE p.prokind IN ('f', 'p') AND ` + hasSchemaSQL
 )
 
 // resolveNames returns the OIDs of the tables or functions of some effects.

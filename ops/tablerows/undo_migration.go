@@ -48,7 +48,7 @@ func (u UndoTable) CreateForMigration(ctx context.Context, tx *pgx.Conn, names [
 	if err := u.recordLayout(ctx, tx, tables); err != nil {
 		return err
 	}
-	return u.setReaders(ctx, tx, names)
+	return setReaders(ctx, tx, u.String(), names)
 }
 
 // NameValuesView returns the view that has a line for each saved value of a migration's undo table.

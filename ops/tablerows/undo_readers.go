@@ -20,49 +20,50 @@ var compareReadersSQL string
 // readerDifference has quoted names of roles.
 type readerDifference struct{ Excess, Missing []string }
 
-func (u UndoTable) compareReaders(ctx context.Context, tx *pgx.Conn, tables []string) (readerDifference, error) {
+func compareReaders(ctx context.Context, tx *pgx.Conn, ownTable string, tables []string) (readerDifference, error) {
 	var difference readerDifference
-	row := tx.QueryRow(ctx, compareReadersSQL, u.String(), append([]string{}, tables...))
+	row := tx.QueryRow(ctx, compareReadersSQL, ownTable, append([]string{}, tables...))
 	err := row.Scan(&difference.Excess, &difference.Missing)
 	return difference, err
 }
 
-// setReaders lets exactly those roles read the undo table that may read its tables. Others may have got privileges by
-// default, or from an earlier statement of a series.
-func (u UndoTable) setReaders(ctx context.Context, tx *pgx.Conn, tables []string) error {
-	difference, err := u.compareReaders(ctx, tx, tables)
+// setReaders lets exactly those roles read one of dbbot's tables that may read the tables of its rows.
+// Others may have got privileges by default, or from an earlier statement of a series.
+func setReaders(ctx context.Context, tx *pgx.Conn, ownTable string, tables []string) error {
+	difference, err := compareReaders(ctx, tx, ownTable, tables)
 	if err != nil {
 		return err
 	}
 	if len(difference.Excess) == 0 {
-		return u.grantReading(ctx, tx, difference.Missing)
+		return grantReading(ctx, tx, ownTable, difference.Missing)
 	}
 
-	if err := u.revokeReading(ctx, tx, difference.Excess); err != nil {
+	if err := revokeReading(ctx, tx, ownTable, difference.Excess); err != nil {
 		return err
 	}
-	return u.addReaders(ctx, tx, tables) // members of the revoked roles may need their own privilege now
+	return addReaders(ctx, tx, ownTable, tables) // members of the revoked roles may need their own privilege now
 }
 
-func (u UndoTable) addReaders(ctx context.Context, tx *pgx.Conn, tables []string) error {
-	difference, err := u.compareReaders(ctx, tx, tables)
+func addReaders(ctx context.Context, tx *pgx.Conn, ownTable string, tables []string) error {
+	difference, err := compareReaders(ctx, tx, ownTable, tables)
 	if err != nil {
 		return err
 	}
-	return u.grantReading(ctx, tx, difference.Missing)
+	return grantReading(ctx, tx, ownTable, difference.Missing)
 }
 
-func (u UndoTable) grantReading(ctx context.Context, tx *pgx.Conn, quotedRoles []string) error {
+func grantReading(ctx context.Context, tx *pgx.Conn, ownTable string, quotedRoles []string) error {
 	if len(quotedRoles) == 0 {
 		return nil
 	}
-	return connect.ExecScript(ctx, tx, fmt.Sprintf("GRANT SELECT ON %s TO %s", u, strings.Join(quotedRoles, ", ")))
+	grantSQL := fmt.Sprintf("GRANT SELECT ON %s TO %s", ownTable, strings.Join(quotedRoles, ", "))
+	return connect.ExecScript(ctx, tx, grantSQL)
 }
 
-func (u UndoTable) revokeReading(ctx context.Context, tx *pgx.Conn, quotedRoles []string) error {
+func revokeReading(ctx context.Context, tx *pgx.Conn, ownTable string, quotedRoles []string) error {
 	if len(quotedRoles) == 0 {
 		return nil
 	}
-	revokeSQL := fmt.Sprintf("REVOKE ALL ON %s FROM %s CASCADE", u, strings.Join(quotedRoles, ", "))
+	revokeSQL := fmt.Sprintf("REVOKE ALL ON %s FROM %s CASCADE", ownTable, strings.Join(quotedRoles, ", "))
 	return connect.ExecScript(ctx, tx, revokeSQL)
 }

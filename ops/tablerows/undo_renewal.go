@@ -47,11 +47,11 @@ func (u UndoTable) renewReaders(ctx context.Context, tx *pgx.Conn) (isChanged bo
 	if err != nil {
 		return false, err
 	}
-	difference, err := u.compareReaders(ctx, tx, tables)
+	difference, err := compareReaders(ctx, tx, u.String(), tables)
 	if err != nil || len(difference.Excess) == 0 {
 		return false, err
 	}
-	if err := u.revokeReading(ctx, tx, difference.Excess); err != nil {
+	if err := revokeReading(ctx, tx, u.String(), difference.Excess); err != nil {
 		return false, err
 	}
 
@@ -60,7 +60,7 @@ func (u UndoTable) renewReaders(ctx context.Context, tx *pgx.Conn) (isChanged bo
 	if err := tx.QueryRow(ctx, fmt.Sprintf(hasMissingColumnSQL, u)).Scan(&isGone); err != nil || isGone {
 		return true, err
 	}
-	return true, u.addReaders(ctx, tx, tables)
+	return true, addReaders(ctx, tx, u.String(), tables)
 }
 
 // presentNamesSQL finds the tables with the OIDs $2, or else with the names $1.

@@ -110,8 +110,12 @@ func checkApprovedRows(rows, maxRows int64) error {
 	}
 }
 
-func (u UndoTable) exists(ctx context.Context, tx *pgx.Conn) (exists bool, err error) {
-	err = tx.QueryRow(ctx, "SELECT pg_catalog.to_regclass($1) IS NOT NULL", u.String()).Scan(&exists)
+func (u UndoTable) exists(ctx context.Context, tx *pgx.Conn) (bool, error) {
+	return hasTable(ctx, tx, u.String())
+}
+
+func hasTable(ctx context.Context, tx *pgx.Conn, quotedName string) (exists bool, err error) {
+	err = tx.QueryRow(ctx, "SELECT pg_catalog.to_regclass($1) IS NOT NULL", quotedName).Scan(&exists)
 	return exists, err
 }
 
@@ -172,7 +176,7 @@ func (u UndoTable) keepDifferences(ctx context.Context, c *catalog, maxBytes int
 	if err := u.recordLayout(ctx, c.conn, tables); err != nil {
 		return err
 	}
-	return u.setReaders(ctx, c.conn, ops.Map(tables, func(t *table) string { return t.Name }))
+	return setReaders(ctx, c.conn, u.String(), listTableNames(tables))
 }
 
 func (u UndoTable) listTableNames(ctx context.Context, tx *pgx.Conn) ([]string, error) {
