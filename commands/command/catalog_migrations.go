@@ -206,6 +206,9 @@ var RestoreRowsInfo = declare(CommandInfo{
 	},
 })
 
+// PositionArg says what becomes of the position that an earlier run in batches has left.
+const PositionArg = "position"
+
 var RunInfo = declare(CommandInfo{
 	Path: "run", Chapter: "One statement", Risk: ops.RiskChange,
 	Summary: "run SQL, and keep the old rows for a week",
@@ -217,6 +220,7 @@ var RunInfo = declare(CommandInfo{
 		},
 		{Name: "database", Kind: DatabaseArg, Hint: "where it runs"},
 		{Name: approval.SeriesArg, Kind: NamedArg, Hint: "the number of an approved series"},
+		{Name: PositionArg, Kind: NamedArg, Hint: "for a statement in batches: resume, keep or reset"},
 	},
 })
 

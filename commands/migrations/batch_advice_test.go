@@ -25,8 +25,8 @@ func planWithBatchAdvice(t *testing.T, sql string) approval.Request {
 	s.Facts.Tables["public.orders"] = orders
 
 	r := planRequest(t, s, "migrate up orders")
-	if !strings.Contains(string(r.PlanView), "$batches$") {
-		t.Fatalf("%s: the plan has no migration in batches", sql)
+	if !strings.Contains(string(r.PlanView), "/db run UPDATE orders SET") {
+		t.Fatalf("%s: the plan has no line for batches", sql)
 	}
 	return r
 }
@@ -69,7 +69,7 @@ func TestBatchAdviceStaysUnlessRehearsalMakesItUseless(t *testing.T) {
 	} {
 		rehearsal := &answer.Section{Title: "On real rows", Severity: severity, Summary: answer.PlainText("a result")}
 		card := requests.CardView(r, requests.CardFacts{Rehearsal: rehearsal}).FormatText()
-		if strings.Contains(card, "in batches from the full plan") != want {
+		if strings.Contains(card, "/db run line of the full plan") != want {
 			t.Errorf("%q: got\n%s\nwant the advice: %t", severity, card, want)
 		}
 	}

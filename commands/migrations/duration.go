@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/review/harm"
@@ -33,7 +34,7 @@ func (m migrationPreview) describeDuration(f lint.Finding) string {
 		return ""
 	}
 	if work := m.WorkByStep[f.Step][f.Statement]; !work.IsMeasured && !work.MayTakeLonger && work.Duration > 0 {
-		return " That takes " + formatApproximateDuration(work.Duration) + "."
+		return " That takes " + FormatApproximateDuration(work.Duration) + "."
 	}
 	return m.describeMeasuredDuration(f)
 }
@@ -159,11 +160,11 @@ func (b blockedTable) describeDuration() string {
 	if b.UntimedStatement != "" {
 		return "dbbot cannot say how long, because that includes the " + b.UntimedStatement + "."
 	}
-	return "dbbot estimates " + formatApproximateDuration(b.InServer) + "."
+	return "dbbot estimates " + FormatApproximateDuration(b.InServer) + "."
 }
 
-// formatApproximateDuration rounds a time, since the estimate is not exact.
-func formatApproximateDuration(d time.Duration) string {
+// FormatApproximateDuration rounds a time, since the estimate is not exact.
+func FormatApproximateDuration(d time.Duration) string {
 	switch {
 	case d < time.Second:
 		return "less than a second"
@@ -175,23 +176,25 @@ func formatApproximateDuration(d time.Duration) string {
 	return "about " + ops.FormatCount(int(math.Round(d.Hours())), "hour")
 }
 
-// batchedMigrationParts has a migration for each statement that locks its rows for too long.
-func batchedMigrationParts(findings []lint.Finding) []answer.Part {
+// batchAdviceParts has a line to type for each statement that locks its rows for too long.
+func (m migrationPreview) batchAdviceParts(findings []lint.Finding) []answer.Part {
 	findings = ops.Filter(findings, func(f lint.Finding) bool { return f.BatchedSQL != "" && f.Level != lint.Note && !isAllowed(f) })
 	findings = slices.CompactFunc(findings, func(a, b lint.Finding) bool { return a.BatchedSQL == b.BatchedSQL })
 	return ops.Map(findings, func(f lint.Finding) answer.Part {
-		title := fmt.Sprintf("Not part of this plan: line %d as a migration in batches", f.Line)
-		return answer.Part{Code: &answer.Code{Title: title, Text: f.BatchedSQL, IsAdvice: true}}
+		title := fmt.Sprintf("Not part of this plan: line %d in batches", f.Line)
+		line := "/db " + command.FormatCall(command.RunInfo.Call(f.BatchedSQL, m.Target.Database))
+		return answer.Part{Code: &answer.Code{Title: title, Text: line, IsAdvice: true}}
 	})
 }
 
-// batchAdviceParagraph is nil unless the details have a migration in batches.
+// batchAdviceParagraph is nil unless the details have a statement for batches.
 func (m migrationPreview) batchAdviceParagraph() *answer.Section {
-	if len(batchedMigrationParts(m.Findings)) == 0 {
+	if len(m.batchAdviceParts(m.Findings)) == 0 {
 		return nil
 	}
 
-	const advice = "To avoid the long lock, copy the migration in batches from the full plan."
+	const advice = "To avoid the long lock, change only the schema here, and type the /db run line of the full plan. " +
+		"Then keep that statement in a later migration, with a condition that excludes finished rows."
 	paragraph := answer.Paragraph(ops.NoSeverity, answer.PlainText(advice))
 	paragraph.ID = requests.LockAdviceSectionID
 	return paragraph

@@ -10,7 +10,7 @@ func TestApproximateDurationRoundsToReadableUnit(t *testing.T) {
 		time.Millisecond: "less than a second", 1200 * time.Millisecond: "about 1 second", 89 * time.Second: "about 89 seconds",
 		100 * time.Second: "about 2 minutes", 3 * time.Hour: "about 3 hours",
 	} {
-		if got := formatApproximateDuration(d); got != want {
+		if got := FormatApproximateDuration(d); got != want {
 			t.Errorf("%s: %s, want %s", d, got, want)
 		}
 	}

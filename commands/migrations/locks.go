@@ -55,7 +55,7 @@ func (m migrationPreview) blockingLines(step int) (lines []answer.Text) {
 		if blocking == 0 {
 			nonBlocking++
 		} else if work := m.WorkByStep[step][i]; !work.IsMeasured && !work.MayTakeLonger && work.Duration >= time.Second {
-			lines = append(lines, answer.Textf("That takes %s.", formatApproximateDuration(work.Duration)))
+			lines = append(lines, answer.Textf("That takes %s.", FormatApproximateDuration(work.Duration)))
 		}
 		lines = append(lines, m.rehearsedDurationLines(step, i)...)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 )
@@ -43,4 +44,19 @@ func (t Tools) RunAfterRecoveryPoint(
 // AddOrphanedRecoveryPoint adds the recovery point that a dead process has created to the result of its run.
 func (t Tools) AddOrphanedRecoveryPoint(ctx context.Context, r approval.Request, alias string, p RecoveryPlan, view answer.View) answer.View {
 	return t.findRecoveryPoint(ctx, r, alias, p).addRecoverySection(view, alias)
+}
+
+// DescribeRecoveryPoint names the backup or the restore point of an earlier request. It is nil if there is none now.
+func (t Tools) DescribeRecoveryPoint(
+	ctx context.Context, r approval.Request, alias string, p RecoveryPlan,
+) answer.Text {
+	switch found := t.findRecoveryPoint(ctx, r, alias, p); {
+	case found.taken.ID != "":
+		return answer.Textf("The backup %v from before %s has the old values.",
+			backups.LiteralBackupID(found.taken.ID), r.ID)
+	case found.past.Service != "":
+		return answer.Textf("The restore point from before %s has the old values: %v.",
+			r.ID, backups.DescribePoint(found.restorePoint))
+	}
+	return nil
 }

@@ -34,7 +34,10 @@ func FormatPastTitle(step apply.PreparedStep, fallback string) string {
 }
 
 // StatementReview is what the linter knows about a statement outside of migrations.
-type StatementReview struct{ preview migrationPreview }
+type StatementReview struct {
+	preview     migrationPreview
+	isInBatches bool
+}
 
 // ReviewStatement lints a step of PrepareStatement. It returns an *ops.Error if PostgreSQL is certain to refuse the step.
 func ReviewStatement(
@@ -59,7 +62,7 @@ func ReviewStatement(
 			return StatementReview{}, &ops.Error{Message: f.Message, Hint: cmp.Or(f.SaferSQL, f.Why)}
 		}
 	}
-	return StatementReview{preview}, nil
+	return StatementReview{preview: preview}, nil
 }
 
 // savedRowTime is the time in which dbbot locks, saves and compares one changed row.
@@ -68,16 +71,31 @@ const savedRowTime = 60 * time.Microsecond
 // AddRowLocks warns if the rows that dbbot has counted stay locked for long. That replaces the linter's findings about them.
 func (s *StatementReview) AddRowLocks(rows int64) {
 	m := &s.preview
-	m.Findings = slices.DeleteFunc(m.Findings, func(f lint.Finding) bool { return f.Rule == "many-rows" || f.Rule == "change-without-where" })
+	m.Findings = slices.DeleteFunc(m.Findings, isAboutLockedRows)
 
 	if duration := time.Duration(rows) * savedRowTime; duration >= lint.MinWarningWait {
+		wait := FormatApproximateDuration(duration + m.WorkByStep[0][0].UntilCommit.InServer)
 		m.Findings = append(m.Findings, lint.Finding{
 			Rule: "many-rows", Level: lint.Warning, Statement: -1,
-			Message: "Other writes to these rows wait " + formatApproximateDuration(duration+m.WorkByStep[0][0].UntilCommit.InServer) + ".",
+			Message: "Other writes to these rows wait " + wait + ".",
 			Why:     "To avoid that, change fewer rows at a time.",
 		})
 	}
 	m.ReplaceFindings(m.Findings)
+}
+
+func isAboutLockedRows(f lint.Finding) bool {
+	return f.Rule == "many-rows" || f.Rule == "change-without-where"
+}
+
+// SwitchToBatches is for a statement whose rows dbbot neither locks for long nor saves. It reports whether the
+// statement may destroy values, which then need a backup unless an earlier request has taken one.
+func (s *StatementReview) SwitchToBatches(hasBackup bool) (destroysValues bool) {
+	m := &s.preview
+	m.ReplaceFindings(slices.DeleteFunc(m.Findings, isAboutLockedRows))
+	s.isInBatches = true
+	m.mayOverwrite = m.MayOverwriteValues() && !hasBackup
+	return m.MayOverwriteValues()
 }
 
 func (s StatementReview) Severity() ops.Severity { return s.preview.severity() }
@@ -93,7 +111,11 @@ func (s StatementReview) FormatTitle(fallback string) string {
 // AddToCard adds the locks, the findings and the SQL to the details and to the short form.
 func (s StatementReview) AddToCard(view *answer.View, sql string) {
 	view.Buttons = s.preview.endLockHolderButtons(command.UnrestrictedAsker)
-	lines := append(s.preview.blockingLines(0), s.preview.findingLines(s.preview.Findings)...)
+	lines := s.preview.blockingLines(0)
+	if s.isInBatches {
+		lines = answer.NonEmptyLines("Each batch locks its rows for about a tenth of a second.")
+	}
+	lines = append(lines, s.preview.findingLines(s.preview.Findings)...)
 	view.AddSection(answer.Section{ID: "how_it_runs", Title: "How it runs", Severity: s.Severity(), Lines: lines})
 	recovery := s.preview.recoveryParagraph()
 	if recovery != nil {

@@ -99,7 +99,7 @@ func formatLockForecast(access, relation string, duration time.Duration) string 
 	if duration < lint.MinWarningWait {
 		return forecast
 	}
-	return forecast + " for " + formatApproximateDuration(duration)
+	return forecast + " for " + FormatApproximateDuration(duration)
 }
 
 // choosePreposition returns the word between an access and its table.

@@ -138,7 +138,7 @@ func (m migrationPreview) timeLocksOfReverse(step int) (warning []lint.Finding) 
 			f := lint.Finding{Rule: lint.LockHeldRule, Level: lint.Warning, Step: step, Statement: i}
 			f.Table = lock.Relation
 			f.Message = fmt.Sprintf("%s stays blocked for %s, until the commit.",
-				schema.DisplayName(f.Table), formatApproximateDuration(blocked.InServer))
+				schema.DisplayName(f.Table), FormatApproximateDuration(blocked.InServer))
 			warning = []lint.Finding{f}
 		}
 	}

@@ -78,7 +78,7 @@ func (m migrationPreview) planView() answer.View {
 		linesLeft = max(0, linesLeft-len(section.Lines))
 		code := redactedFileSQL(s.Step.File(), &bytesLeft)
 		view.Parts = append(view.Parts, answer.Part{Section: &section}, answer.Part{Code: &code})
-		view.Parts = append(view.Parts, batchedMigrationParts(m.StepFindings(i))...)
+		view.Parts = append(view.Parts, m.batchAdviceParts(m.StepFindings(i))...)
 	}
 	view.Parts = append(view.Parts, m.reverseParts()...)
 	view.AddSections(m.executionNotesSection())

@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/loss"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 	"github.com/dbbot/dbbot/ops/sql/effects"
 	"github.com/dbbot/dbbot/ops/sql/script"
@@ -21,19 +22,31 @@ type Deletion struct {
 	Request   approval.RequestID
 	HasDelete bool     // otherwise only a trigger may have deleted rows
 	Tables    []string // with their schemas, without quotes; empty if the request has not counted its rows
+
+	IsInBatches bool // dbbot knows its tables, but none of its keys
 }
 
 // rowPlan has the fields of the stored plan of /db run or /db undo that say what it did.
 type rowPlan struct {
 	SQL    string                               `json:"sql"`
 	Undone struct{ Request approval.RequestID } `json:"of"`
+
+	Batches *struct {
+		DeletedTables []string `json:"deletes"`
+	} `json:"batches"`
 }
 
 // ListDeletions returns the deletions since a time, the oldest first. reader may be nil.
 func ListDeletions(
 	ctx context.Context, reader requests.RequestReader, database string, since time.Time,
 ) (deletions []Deletion, _ error) {
-	runs, err := listFinishedRequests(ctx, reader, command.RunInfo, database, since)
+	// A run in batches also deletes rows while it runs, and if it fails.
+	running, err := listRequests(ctx, reader, command.RunInfo, database, time.Time{}, approval.Running)
+	if err != nil {
+		return nil, err
+	}
+	runs, err := listRequests(ctx, reader, command.RunInfo, database, since,
+		approval.Succeeded, approval.Interrupted, approval.Failed, approval.Cancelled)
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +68,7 @@ func ListDeletions(
 		}
 	}
 
-	for _, run := range slices.Backward(runs) {
+	for _, run := range slices.Backward(append(running, runs...)) {
 		if !undoneAt[run.ID].IsZero() || undoneAt[run.SeriesID()].After(run.EndedAt) {
 			continue
 		}
@@ -85,21 +98,37 @@ func readDeletion(run approval.Request) (deletion Deletion, mayHaveDeleted bool,
 
 	var plan rowPlan
 	err := json.Unmarshal(run.Plan, &plan)
+	if plan.Batches != nil {
+		for _, quoted := range plan.Batches.DeletedTables {
+			deletion.Tables = append(deletion.Tables, string(loss.ParseTableName(quoted)))
+		}
+		deletion.IsInBatches = true
+		deletion.HasDelete = len(deletion.Tables) > 0
+		return deletion, deletion.HasDelete, err
+	}
+
 	found := effects.NewReader(nil).ReadFile("", script.Parse([]byte(plan.SQL)))
 	deletion.HasDelete = slices.ContainsFunc(found, func(e effects.Effect) bool { return e.Is(effects.Delete) })
-	return deletion, true, err
+	return deletion, run.State == approval.Succeeded || run.State == approval.Interrupted, err
 }
 
 // listFinishedRequests returns all requests for a command that may have taken effect, the newest first.
 func listFinishedRequests(
 	ctx context.Context, reader requests.RequestReader, about command.CommandInfo, database string, since time.Time,
+) ([]approval.Request, error) {
+	return listRequests(ctx, reader, about, database, since, approval.Succeeded, approval.Interrupted)
+}
+
+func listRequests(
+	ctx context.Context, reader requests.RequestReader, about command.CommandInfo, database string, since time.Time,
+	states ...approval.State,
 ) (all []approval.Request, _ error) {
 	if reader == nil {
 		return nil, nil
 	}
 
 	filter := approval.Filter{
-		States:    []approval.State{approval.Succeeded, approval.Interrupted},
+		States:    states,
 		Command:   about.Path,
 		Databases: []string{database},
 		Since:     since,

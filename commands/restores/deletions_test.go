@@ -1,6 +1,7 @@
 package restores_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -22,9 +23,10 @@ type pagedRequests struct {
 func (p pagedRequests) ListRequests(_ context.Context, f approval.Filter) (found []approval.Request, _ error) {
 	for i, r := range slices.Backward(p.all) {
 		r.ID = approval.RequestID(i + 1)
-		r.State = approval.Succeeded
+		r.State = cmp.Or(r.State, approval.Succeeded)
 		r.EndedAt = time.Unix(int64(r.ID), 0)
-		if r.Command == f.Command && (f.Before == 0 || r.ID < f.Before) && len(found) < f.Limit {
+		isWanted := r.Command == f.Command && slices.Contains(f.States, r.State)
+		if isWanted && (f.Before == 0 || r.ID < f.Before) && len(found) < f.Limit {
 			found = append(found, r)
 		}
 	}
@@ -40,6 +42,13 @@ func TestDeletionsCountUnlessTheyAreUndone(t *testing.T) {
 	series := approval.Request{Command: "series"}
 	inSeries := deletion
 	inSeries.EncodedCall = ops.CommandCall{Path: "run", Args: ops.Args{approval.SeriesArg: "1"}}.String()
+	inBatches := approval.Request{Command: "run", Plan: []byte(`{"batches": {"deletes": ["public.people"]}}`)}
+	inStates := func(r approval.Request) (all []approval.Request) {
+		for _, r.State = range []approval.State{approval.Failed, approval.Cancelled, approval.Running} {
+			all = append(all, r)
+		}
+		return all
+	}
 
 	for name, tt := range map[string]struct {
 		requests []approval.Request
@@ -50,6 +59,8 @@ func TestDeletionsCountUnlessTheyAreUndone(t *testing.T) {
 		"the undo is undone": {[]approval.Request{deletion, undo(1), undo(2)}, []approval.RequestID{1}},
 		"undone again":       {[]approval.Request{deletion, undo(1), undo(2), undo(3)}, nil},
 		"with its series":    {[]approval.Request{series, inSeries, undo(1), inSeries}, []approval.RequestID{4}},
+		"rolled back":        {inStates(deletion), nil},
+		"unfinished batches": {inStates(inBatches), []approval.RequestID{1, 2, 3}},
 		"many requests ago": {
 			append([]approval.Request{deletion}, slices.Repeat([]approval.Request{update}, 400)...),
 			[]approval.RequestID{1},

@@ -61,6 +61,9 @@ func (t Tools) createRecoveryPointAndRun(
 	}
 
 	change := func() (answer.View, error) { return t.runStatementOrRestoreRows(ctx, plan, run) }
+	if plan.isInBatches() {
+		change = func() (answer.View, error) { return t.runBatches(ctx, plan, run) }
+	}
 	return t.RecoveryPoints.RunAfterRecoveryPoint(ctx, request, plan.Alias, plan.Recovery, progress, change)
 }
 
@@ -153,6 +156,10 @@ func serializeProgress(progress ops.Progress) ops.Progress {
 }
 
 func (t Tools) endAndInspectOrphanedRowChange(ctx context.Context, request approval.Request, plan rowChangePlan) (command.ChangeOutcome, answer.View, error) {
+	if plan.isInBatches() {
+		return t.inspectOrphanedBatches(ctx, request, plan)
+	}
+
 	run, err := t.Statements.InspectOrphanedRun(ctx, plan.Alias, request, 1)
 	switch {
 	case err != nil:

@@ -72,14 +72,53 @@ func (t Tools) addDeletions(ctx context.Context, source *copySource, plan rowCha
 // listReturningDeletions returns the requests without stored keys that may have deleted rows of the restored tables.
 func (c copySource) listReturningDeletions(restored []tablerows.ChangedTable) (ids []approval.RequestID) {
 	for _, deletion := range c.withoutKeys {
-		isConcerned := slices.ContainsFunc(restored, func(t tablerows.ChangedTable) bool {
-			return slices.Contains(deletion.Tables, string(loss.ParseTableName(t.Table)))
-		})
-		if isConcerned || len(deletion.Tables) == 0 {
+		if len(selectDeletedTables(deletion, restored)) > 0 || len(deletion.Tables) == 0 {
 			ids = append(ids, deletion.Request)
 		}
 	}
 	return ids
+}
+
+func selectDeletedTables(deletion restores.Deletion, tables []tablerows.ChangedTable) []tablerows.ChangedTable {
+	return ops.Filter(tables, func(t tablerows.ChangedTable) bool {
+		return slices.Contains(deletion.Tables, string(loss.ParseTableName(t.Table)))
+	})
+}
+
+// askAboutBatchDeletions asks if rows would return to a table from which a request has deleted in batches.
+func (r restoreCard) askAboutBatchDeletions(deletions []restores.Deletion) error {
+	missing := countRows(r.Differences, func(d tablerows.TableDifference) int64 { return d.MissingRows })
+	var ids []approval.RequestID
+	var deleted []tablerows.ChangedTable
+	for _, deletion := range deletions {
+		if tables := selectDeletedTables(deletion, missing); deletion.IsInBatches && len(tables) > 0 {
+			ids = append(ids, deletion.Request)
+			deleted = ops.AppendNew(deleted, tables...)
+		}
+	}
+	if len(ids) == 0 {
+		return nil
+	}
+
+	wider := r.plan
+	wider.IncludedRequests = slices.Concat(r.plan.IncludedRequests, ids)
+	call := wider.buildRestoreCall()
+	const format = "Should %v return? %s deleted rows there in batches, and dbbot cannot tell them from lost ones."
+	message := answer.Textf(format, joinRowCounts(deleted), answer.Capitalize(restores.NameRequests(ids)))
+	line := ops.Code("/db " + command.FormatCall(call))
+	hint := ops.Textf("To get all of them: %v. Add a table and “where” to get only some.", line)
+	question := ops.NewError(message, hint, nil)
+	question.Suggestions = []ops.Suggestion{{Name: "Include them", Call: call}}
+
+	const maxOtherTables = 3
+	others := ops.Subtract(missing, deleted)
+	for _, other := range others[:min(len(others), maxOtherTables)] {
+		narrower := r.plan
+		narrower.Table = command.FormatQuotedName(other.Table)
+		only := ops.Suggestion{Name: "Only " + formatTableName(other.Table), Call: narrower.buildRestoreCall()}
+		question.Suggestions = append(question.Suggestions, only)
+	}
+	return question
 }
 
 // parseRequestNumbers reads a list such as "#3,7".

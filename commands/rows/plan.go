@@ -32,6 +32,8 @@ type rowChangePlan struct {
 
 	Recovery migrations.RecoveryPlan `json:"recovery,omitzero"` // zero unless SQL loses data
 
+	Batches batchPlan `json:"batches,omitzero"` // zero unless SQL runs in batches; RowCount is an estimate then
+
 	Series approval.RequestID `json:"series,omitempty"` // the series whose approvals count for SQL
 
 	Triggers tablerows.TriggerEffect `json:"triggers,omitzero"` // the tables that triggers may change
@@ -67,6 +69,8 @@ type rowChangePlan struct {
 
 	isApproved bool // this is the check before the run, whose card nobody sees
 }
+
+func (r rowChangePlan) isInBatches() bool { return r.Batches.Table != "" }
 
 func (r rowChangePlan) selection() tablerows.Selection {
 	return tablerows.Selection{
@@ -111,13 +115,22 @@ func (r rowChangePlan) sideTables() []string {
 // maxApprovedRows is how many rows may change after an approval. It allows a tenth more, because others change rows in the meantime.
 func maxApprovedRows(rows int64) int64 { return rows + rows/10 }
 
+// findRowLimit allows half as many again for an estimate, which varies.
+func (r rowChangePlan) findRowLimit() int64 {
+	if r.isInBatches() {
+		return r.RowCount + max(r.RowCount/2, tablerows.MaxRows/10)
+	}
+	return maxApprovedRows(r.RowCount)
+}
+
 // rowApprovalCovers accepts a newer plan that differs only slightly in the number of rows, or that has fewer related tables. An upper
 // limit does not say how many rows change, but the run never exceeds the approved number.
 func rowApprovalCovers(approvedPlan, newPlan rowChangePlan) bool {
-	mayFit := newPlan.IsUpperLimit || newPlan.RowCount <= maxApprovedRows(approvedPlan.RowCount)
+	mayFit := newPlan.IsUpperLimit || newPlan.RowCount <= approvedPlan.findRowLimit()
 	fits := mayFit && len(findNewSideTables(approvedPlan, newPlan)) == 0
 	newPlan.RowCount, newPlan.RelatedTables, newPlan.IsUpperLimit = approvedPlan.RowCount, approvedPlan.RelatedTables, approvedPlan.IsUpperLimit
 	newPlan.RecreatedRows = approvedPlan.RecreatedRows // the result counts them again
+	newPlan.Batches.Estimates = approvedPlan.Batches.Estimates
 	if !omitsMoreValues(approvedPlan, newPlan) {
 		newPlan.OmittedColumns = approvedPlan.OmittedColumns
 	}
@@ -135,8 +148,10 @@ func describeRowDifference(was, is rowChangePlan) string {
 		return cmp.Or(is.Refusal, "This would now change rows.")
 	case len(newTables) > 0:
 		return "This may also change rows of " + answer.JoinNames(ops.Map(newTables, formatTableName)) + ". The approved plan does not include that."
-	case !is.IsUpperLimit && is.RowCount > maxApprovedRows(was.RowCount):
+	case !is.IsUpperLimit && is.RowCount > was.findRowLimit():
 		return fmt.Sprintf("This now affects %s. At the approval it was %d.", ops.FormatCount(int(is.RowCount), "row"), was.RowCount)
+	case was.Batches.BatchStart != is.Batches.BatchStart:
+		return "Another request has run this statement since the approval."
 	case omitsMoreValues(was, is):
 		return "Undo would now omit more values of dropped columns than the approved plan says."
 	case !slices.Equal(was.MissedFiles, is.MissedFiles), !reflect.DeepEqual(was.OtherMigrations, is.OtherMigrations):
@@ -196,14 +211,17 @@ type wantedStatement struct {
 	target ops.Target
 	sql    string
 	series approval.RequestID // 0 if the statement needs its own approvals
+
+	position string // see command.PositionArg
 }
 
 // ReadPlannedSQL returns the statements of a request for /db run, or "" if its plan is unreadable.
-func ReadPlannedSQL(r approval.Request) string {
-	var plan rowChangePlan
-	if err := json.Unmarshal(r.Plan, &plan); err != nil {
-		return ""
-	}
+func ReadPlannedSQL(r approval.Request) string { return readRowPlan(r).SQL }
 
-	return plan.SQL
+// readRowPlan returns the zero value for a plan that is unreadable.
+func readRowPlan(r approval.Request) (plan rowChangePlan) {
+	if err := json.Unmarshal(r.Plan, &plan); err != nil {
+		return rowChangePlan{}
+	}
+	return plan
 }

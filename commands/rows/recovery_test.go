@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/migrator"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/tablerows"
 	"github.com/dbbot/dbbot/ops/toolhistory"
@@ -40,6 +41,16 @@ func (schemaStatementRunner) ReadLiveAndCopiedHistories(
 	context.Context, string, tablerows.CopyConnection,
 ) (live, earlier toolhistory.State, err error) {
 	return live, earlier, ops.ErrUnavailable
+}
+
+func (schemaStatementRunner) RunBatches(
+	context.Context, migrator.Run, tablerows.BatchRun, func(int64) int64,
+) (none migrator.BatchResult, _ error) {
+	return none, ops.ErrUnavailable
+}
+
+func (schemaStatementRunner) DescribeShortage(context.Context, string, int64) (string, error) {
+	return "", ops.ErrUnavailable
 }
 
 // schemaFixture has a database without a migration tool, on which /db run can change the schema.

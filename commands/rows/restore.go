@@ -1,6 +1,7 @@
 package rows
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -99,7 +100,7 @@ func (t Tools) planRowRestore(ctx context.Context, plan rowChangePlan) (planned 
 		}
 		return planned, card.nothingToRestoreError()
 	}
-	if err := card.checkValuesAreChosen(); err != nil {
+	if err := cmp.Or(card.askAboutBatchDeletions(source.withoutKeys), card.checkValuesAreChosen()); err != nil {
 		return planned, err
 	}
 	if card.findLoneTable() != "" && !plan.isApproved {

@@ -17,8 +17,8 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/review/lint"
-	"github.com/dbbot/dbbot/ops/review/lint/safersql"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/tablerows"
@@ -54,6 +54,7 @@ func RunStatementCommand(t Tools) command.Command {
 
 func (t Tools) parseStatementOfSeries(v command.Values) (wantedStatement, error) {
 	wanted, err := t.parseStatement(v.Word(command.StatementArg), v.Databases()[0])
+	wanted.position = v.Word(command.PositionArg)
 	text := v.Word(approval.SeriesArg)
 	if err != nil || text == "" {
 		return wanted, err
@@ -173,9 +174,16 @@ func (t Tools) previewStatement(
 	}
 	session := t.Statements.NewSession(wanted.target.Database)
 	defer session.Close()
+	if wanted.position != "" && wanted.canRunInBatches() {
+		return t.planBatches(ctx, session, wanted, plan)
+	}
 	server, err := session.RunReadOnly(ctx, read)
+	isLarge := errors.Is(err, tablerows.ErrTooManyRows) || errors.Is(err, apply.ErrSlowCount)
+	if isLarge && wanted.canRunInBatches() {
+		return t.planBatches(ctx, session, wanted, plan)
+	}
 	if err != nil {
-		return planned, t.suggestBatches(ctx, wanted, err)
+		return planned, err
 	}
 
 	review, err := migrations.ReviewStatement(ctx, session, wanted.target, server, step)
@@ -268,23 +276,6 @@ func (t Tools) lintAsMigration(ctx context.Context, wanted wantedStatement) (sql
 		}
 	}
 	return sql, newSentenceSection("risks", "Risks", severity, lines)
-}
-
-// suggestBatches adds a migration to the refusal of a statement with too many rows. It returns other errors unchanged.
-func (t Tools) suggestBatches(ctx context.Context, wanted wantedStatement, err error) error {
-	if !errors.Is(err, tablerows.ErrTooManyRows) || len(wanted.statements) > 1 {
-		return err
-	}
-
-	_, facts := t.readTableFacts(ctx, wanted)
-	sql := safersql.InBatches(wanted.Node, facts)
-	if sql == "" {
-		return err
-	}
-	return &ops.Error{
-		Message: ops.ErrorMessage(err, ""), Cause: err, SQL: sql,
-		Hint: "Change fewer rows at a time, or add this migration. It commits in batches, and only a backup can undo it.",
-	}
 }
 
 // readTableFacts does not send the statement to the database. The facts only improve advice, so they are empty after an error.

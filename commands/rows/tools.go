@@ -51,6 +51,9 @@ type RecoveryPointTaker interface {
 	AddOrphanedRecoveryPoint(
 		ctx context.Context, request approval.Request, database string, plan migrations.RecoveryPlan, view answer.View,
 	) answer.View
+	DescribeRecoveryPoint(
+		ctx context.Context, request approval.Request, database string, plan migrations.RecoveryPlan,
+	) answer.Text
 }
 
 // StatementRunner runs statements outside of migrations, with the same locks, retries and records. Its errors are *ops.Error, or
@@ -67,5 +70,9 @@ type StatementRunner interface {
 	NewSession(database string) migrator.Session
 	migrations.TableWaiter
 	RunSteps(ctx context.Context, run migrator.Run) (apply.Report, error)
+	RunBatches(
+		ctx context.Context, run migrator.Run, batches tablerows.BatchRun, remainingBytes func(passedKeys int64) int64,
+	) (migrator.BatchResult, error)
+	DescribeShortage(ctx context.Context, database string, bytes int64) (string, error)
 	InspectOrphanedRun(ctx context.Context, database string, request approval.Request, steps int) (apply.OrphanedRun, error)
 }

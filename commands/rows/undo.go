@@ -55,6 +55,13 @@ func (t Tools) planUndo(ctx context.Context, plan rowChangePlan) (planned comman
 			request.ID, answer.ShortName(request.Target.Database), answer.ShortName(plan.Alias))}
 	}
 
+	if readRowPlan(request).isInBatches() {
+		return planned, &ops.Error{
+			Message: request.ID.String() + " ran in batches, so it has no Undo.",
+			Hint:    "Request the opposite statement, or take the old values from a backup: /db restore.",
+		}
+	}
+
 	plan.UndoTable.RequestedAt = request.RequestedAt.UTC()
 	var preview tablerows.UndoPreview
 	server, err := t.Statements.RunReadOnly(ctx, plan.Alias, tablerows.StoreResult(&preview, plan.UndoTable.PreviewUndo(plan.IncludeChanged)))

@@ -17,6 +17,8 @@ type RunningRequests interface {
 	ShowBlocker(r approval.Request, blocker *apply.Blocker)
 	// FindUrgentRequest returns a request that should not wait for r any longer, or zero.
 	FindUrgentRequest(ctx context.Context, r approval.Request) approval.RequestID
+	// LetOthersRun ends the wait of other requests for r, which keeps running.
+	LetOthersRun(ctx context.Context, r approval.Request)
 	// IsStopping reports whether dbbot is shutting down.
 	IsStopping() bool
 	// RecheckRequest checks the people and the plan again, and RecheckApprovers only the people.

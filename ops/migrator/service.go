@@ -1,7 +1,7 @@
 // Package migrator runs migrations and other changes on the configured databases, for Slack and for terminals.
 // Read service.go first.
 //
-// Its tests are in cmd/dbbot/services.
+// Most of its tests are in cmd/dbbot/services.
 package migrator
 
 import (
@@ -30,6 +30,7 @@ type Database struct {
 	URLSetting string     // the name of the setting with URL
 	MonitorURL ops.Secret // of the role that sees all sessions
 	RestoreURL ops.Secret // leads to copies of the database on its own server
+	Room       RoomChecker
 	Tool       migrate.Tool
 	Table      string            // the tool's history table, as schema.name; if empty, dbbot finds it as the tool does
 	Rehearsal  *rehearse.Options // nil if no rehearsal is configured

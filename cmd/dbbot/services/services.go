@@ -163,7 +163,9 @@ func NewMigrations(
 		database := migrator.Database{
 			URL: d.MigrateURL, URLSetting: "migrate_url", RestoreURL: cmp.Or(d.RestoreURL, d.MigrateURL, d.BackupURL, d.URL),
 		}
+		room := dbserver.LiveSpace{Read: newSpaceReader(cfg, d), DiskBytes: d.DiskSize}
 		database.MonitorURL = d.URL
+		database.Room = room
 		if d.MigrateURL == "" {
 			database.URL, database.URLSetting = d.URL, "url"
 			database.CreatesRecordOnlyInRuns = cfg.State.URL == "" // the file names no login with which dbbot writes
@@ -177,7 +179,7 @@ func NewMigrations(
 				database.Rehearsal = &rehearse.Options{
 					Alias: d.Name, URL: database.URL, Setting: database.URLSetting, ScratchServerURL: m.RehearsalURL, SameServerURL: d.RestoreURL,
 					Environment: d.Environment, MonitorURL: d.URL, Tool: m.Tool, Table: m.Table,
-					Room: dbserver.LiveSpace{Read: newSpaceReader(cfg, d), DiskBytes: d.DiskSize},
+					Room: room,
 
 					IsSameServerCertain: isSameServer(d.RestoreURL, database.URL), AvoidsLiveServer: m.AvoidsLiveServer,
 				}

@@ -37,6 +37,11 @@ func (o Options) applicationName() string {
 	return fmt.Sprintf(applicationNameFormat, o.Request, o.RequestedAt.UnixMicro())
 }
 
+// batchApplicationName keeps a run in batches from counting as a running migration.
+func (o Options) batchApplicationName() string {
+	return fmt.Sprintf("dbbot batches %d/%x", o.Request, o.RequestedAt.UnixMicro())
+}
+
 // applicationNameFormat takes the request's number and its time in microseconds.
 const applicationNameFormat = "dbbot migration %d/%x"
 
@@ -220,6 +225,16 @@ func (c *Conn) ExplainReadError(err error) error {
 // removes the settings.
 func (c *Conn) durableSettingsSQL() string { return c.settingsSQL() + "; " + synchronousCommitSQL }
 
+// HandOverToBatches returns the session with the settings that a file has. The caller closes it instead of c.
+func (c *Conn) HandOverToBatches(ctx context.Context) (*pgx.Conn, error) {
+	renameSQL := "; SET application_name = " + ops.QuoteLiteral(c.options.batchApplicationName())
+	if err := c.exec(ctx, resetSettingsSQL+c.durableSettingsSQL()+renameSQL); err != nil {
+		c.Close()
+		return nil, c.ExplainReadError(err)
+	}
+	return c.conn, nil
+}
+
 func (c *Conn) settingsSQL() string { return connect.SessionSettingsSQL(c.sessionSettings()) }
 
 // sessionSettings returns the settings of the URL, the timeouts and the role.
@@ -321,6 +336,9 @@ func (c *Conn) RoleSearchPathSQL() string {
 // rowReadTimeout limits the counting of the rows that a statement would change.
 const rowReadTimeout = 5 * time.Second
 
+// ErrSlowCount means that a query of RunReadOnly has reached its time limit.
+var ErrSlowCount = errors.New("the count is too slow")
+
 // RunReadOnly calls read in a read-only transaction with the role's own search path. The transaction waits for a lock
 // only briefly. RunReadOnly returns an *ops.Error.
 func (c *Conn) RunReadOnly(ctx context.Context, read func(ctx context.Context, tx *pgx.Conn) error) error {
@@ -350,7 +368,8 @@ func (c *Conn) RunReadOnly(ctx context.Context, read func(ctx context.Context, t
 	if pgErr.Code == pgerrcode.QueryCanceled {
 		return &ops.Error{
 			Message: fmt.Sprintf("dbbot could not count the rows within %s.", rowReadTimeout),
-			Hint:    "Use a condition with an index, such as a list of ids.", Cause: err,
+			Hint:    "Use a condition with an index, such as a list of ids.",
+			Cause:   errors.Join(ErrSlowCount, err),
 		}
 	}
 	message, hint := RedactServerError(pgErr, "")

@@ -69,7 +69,8 @@ func EndAndInspectOrphanedRun(ctx context.Context, o Options, stepCount int) (Or
 func (c *Conn) endOrphanedSessions(ctx context.Context, o Options) error {
 	ctx, cancel := context.WithTimeout(ctx, orphanEndTimeout)
 	defer cancel()
-	_, err := connect.EndOrphanedSessions(ctx, c.conn, "application_name = $1", o.applicationName())
+	const conditionSQL = "application_name IN ($1, $2)"
+	_, err := connect.EndOrphanedSessions(ctx, c.conn, conditionSQL, o.applicationName(), o.batchApplicationName())
 	switch {
 	case err == nil:
 		return nil

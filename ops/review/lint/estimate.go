@@ -234,13 +234,19 @@ func (j *judgedStatement) estimateDuration() (total time.Duration) {
 	}
 
 	if key, _ := locking.ChangedTable(j.Node, j.schema.Facts); key != "" && j.schema.Tables != nil {
-		rowTime := time.Duration(1+len(j.schema.Tables[key].Indexes)) * writeRowTime
-		if j.Tag == "DELETE" {
-			rowTime = deleteRowTime
-		}
-		total += time.Duration(min(j.estimateChangedRows(key), math.MaxUint32)) * rowTime // the limit prevents an overflow
+		total += EstimateRowChange(j.Tag, 0, j.estimateChangedRows(key), len(j.schema.Tables[key].Indexes))
 	}
 	return total
+}
+
+// EstimateRowChange estimates the time of a statement that reads and changes rows, without triggers and foreign keys.
+func EstimateRowChange(tag string, readRows, changedRows int64, indexes int) time.Duration {
+	rowTime := time.Duration(1+indexes) * writeRowTime
+	if tag == "DELETE" {
+		rowTime = deleteRowTime
+	}
+	changedRows = min(changedRows, math.MaxUint32) // prevents an overflow
+	return time.Duration(readRows)*scanRowTime + time.Duration(changedRows)*rowTime
 }
 
 // hasUnknownWork reports whether the statement does work whose time does not follow from the size of its tables.

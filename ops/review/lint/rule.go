@@ -62,7 +62,7 @@ type Finding struct {
 	IsAboutLock      bool           // other sessions wait as long as the statement takes
 	Why              string         // the consequence, as a sentence
 	SaferSQL         string         // what to write instead; empty if there is no better way
-	BatchedSQL       string         // a whole migration that does the same in batches; may be empty
+	BatchedSQL       string         // the statement, if /db run can run it in batches; may be empty
 	LosesData        bool           // rows or values are lost
 	IsConfirmed      bool           // PostgreSQL has found rows that make the statement fail
 	IsFromRehearsal  bool           // a comparison of the copy has found it, and no rule

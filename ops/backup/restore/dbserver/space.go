@@ -122,18 +122,34 @@ type LiveSpace struct {
 	DiskBytes int64       // 0 without disk_size
 }
 
-// CheckRoomForCopy returns an *ops.Error if the server of conn may lack the room for the tables of a rehearsal.
-func (l LiveSpace) CheckRoomForCopy(ctx context.Context, conn *pgx.Conn, isLiveServer bool, bytes int64) error {
+func (l LiveSpace) readRoom(ctx context.Context, conn *pgx.Conn, isLiveServer bool) (Room, error) {
 	s := &Server{Conn: conn, Target: restore.Target{ReadLiveSpace: l.Read, LiveDiskBytes: l.DiskBytes}}
 	if err := s.checkPrimaryAndReadRights(ctx); err != nil {
+		return Room{}, err
+	}
+	return s.ReadRoom(ctx, isLiveServer)
+}
+
+// DescribeShortage returns a sentence if the live server probably lacks the room for more bytes, and otherwise "".
+func (l LiveSpace) DescribeShortage(ctx context.Context, conn *pgx.Conn, subject string, bytes int64) (string, error) {
+	room, err := l.readRoom(ctx, conn, true)
+	if found, reason := room.CheckSpace(subject, bytes); err == nil && found >= ProbableShortage {
+		return reason, nil
+	}
+	return "", err
+}
+
+// CheckRoomForCopy returns an *ops.Error if the server of conn may lack the room for the tables of a rehearsal.
+func (l LiveSpace) CheckRoomForCopy(ctx context.Context, conn *pgx.Conn, isLiveServer bool, bytes int64) error {
+	room, err := l.readRoom(ctx, conn, isLiveServer)
+	if err != nil {
 		return err
 	}
-	room, err := s.ReadRoom(ctx, isLiveServer)
 	found, reason := room.CheckSpace("The copy", bytes)
 	if found >= ProbableShortage || found == possibleShortage && bytes > MaxUnseenDiskBytes {
 		return &ops.Error{Message: reason}
 	}
-	return err
+	return nil
 }
 
 func chooseLessSpace(a, b int64) int64 {
