@@ -39,7 +39,6 @@ var dbmateDefinition = ToolDefinition{
 		OlderPendingFile: ", like dbmate without --strict.",
 		NewFile:          "Put the SQL that undoes it after the last line.",
 		NoTransaction:    "needs transaction:false after the section's marker, and no other statement in its section.",
-		Batches:          "It commits after each %d rows, so it needs a file of its own, with transaction:false.",
 	},
 
 	folderFormat: dbmateFolder{&dbmateFiles},

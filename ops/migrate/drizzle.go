@@ -37,7 +37,6 @@ var drizzleDefinition = ToolDefinition{
 		IgnoredFilePrefix: "Drizzle's journal lacks",
 		IgnoredFileFix:    "Add it to the journal, or create it again with drizzle-kit generate.",
 		NewFile:           "Also change schema.ts. Otherwise the next drizzle-kit push reverts this.",
-		Batches:           "Apply it with dbbot. Drizzle cannot run it on a table with %d rows or more.",
 	},
 }
 

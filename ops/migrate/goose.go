@@ -42,7 +42,6 @@ var gooseDefinition = ToolDefinition{
 		IgnoredFiles:     "goose runs only files named like 1_name.sql. Its command may refuse a folder with others.",
 		NewFile:          "Put the SQL that undoes it after the last line.",
 		NoTransaction:    "needs the line “-- +goose NO TRANSACTION”, and no other statement in its block.",
-		Batches:          "It commits after each %d rows, so it needs NO TRANSACTION, StatementBegin and StatementEnd.",
 	},
 
 	folderFormat: gooseFolder{&gooseFiles},

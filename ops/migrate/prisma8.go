@@ -25,7 +25,8 @@ var prisma8Definition = ToolDefinition{
 	folderFormat:      prisma8{}, HistoryFormat: prisma8{},
 
 	StoresTimes: true, UsesDirectories: true,
-	RecognizesRenames: true, LacksDownMigrations: true, AlwaysUsesTransaction: true,
+	RecognizesRenames:   true,
+	LacksDownMigrations: true,
 	Advice: Advice{
 		GeneratedFile: "Change the contract, and run prisma contract emit and prisma migration plan. " +
 			"Then merge the new migration.",

@@ -78,7 +78,6 @@ type ToolDefinition struct {
 	RecognizesRenames     bool // an applied migration may get another name
 	UsesDirectories       bool // each migration is one
 	LacksDownMigrations   bool
-	AlwaysUsesTransaction bool // no statement can run outside the transaction of its migration
 	ImpliesSupabase       bool // its databases have Supabase's roles and schemas
 
 	Advice Advice
@@ -107,7 +106,6 @@ type Advice struct {
 	DroppedIndex      string // why the tool may have dropped it
 	NoTransaction     string // what a statement needs to run outside a transaction, without the subject
 	ForeignTable      string // if the history table has other columns
-	Batches           string // about a block that commits after each %d rows
 }
 
 type folderFormat interface {

@@ -5,30 +5,44 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/review/lint/safersql"
-	"github.com/dbbot/dbbot/ops/review/lint/schema"
-	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// writeBackfill returns a folder that creates rows, and then changes them by the linter's migration in batches.
-func writeBackfill(t *testing.T, tool migrate.Tool, drizzleVersion string, rows int) (_ migrate.Folder, backfill string) {
+// oldBackfillSQL is what dbbot 0.19 advised for a large UPDATE. Teams have such files.
+const oldBackfillSQL = `DO $batches$
+#variable_conflict use_column
+DECLARE dbbot_batch record;
+BEGIN
+  FOR dbbot_batch IN
+    SELECT count(*) AS size, array_agg(id) AS keys_1
+    FROM (SELECT id, (row_number() OVER (ORDER BY id) - 1) / 1000 AS dbbot_number FROM "Order") keys
+    GROUP BY dbbot_number ORDER BY dbbot_number
+  LOOP
+    IF dbbot_batch.size = 1000 THEN COMMIT; END IF;
+    UPDATE "Order" SET n = n + 1
+    WHERE ("Order".id) IN (SELECT unnest(dbbot_batch.keys_1));
+  END LOOP;
+END $batches$;`
+
+// writeBackfill returns a folder that creates rows, and then changes them in batches.
+func writeBackfill(t *testing.T, tool migrate.Tool) migrate.Folder {
 	t.Helper()
-	table := schema.Table{Constraints: []schema.Constraint{{Kind: schema.PrimaryKey, Columns: []string{"id"}}}}
-	facts := schema.Facts{Tool: tool, Tables: map[string]schema.Table{"public.Order": table}}
-	backfill = safersql.InBatches(script.Parse([]byte(`UPDATE "Order" SET n = n + 1`)).Statements[0].Node, facts)
-	create := fmt.Sprintf(`CREATE TABLE "Order" AS SELECT id, 0 AS n FROM generate_series(1, %d) id;`, rows)
+	const create = `CREATE TABLE "Order" AS SELECT id, 0 AS n FROM generate_series(1, 3000) id;`
 	if tool == migrate.Drizzle {
-		return drizzleFolder(t, drizzleVersion, [2]string{"init", create}, [2]string{"fill", backfill}), backfill
+		return drizzleFolder(t, "stable", [2]string{"init", create}, [2]string{"fill", oldBackfillSQL})
 	}
 
-	suffix := map[migrate.Tool]string{migrate.Prisma: "/migration.sql", migrate.Supabase: ".sql", migrate.GolangMigrate: ".up.sql"}[tool]
-	return writeFolder(t, tool, fileContents{"20260101000001_init" + suffix: create, "20260101000002_fill" + suffix: backfill}), backfill
+	suffix := map[migrate.Tool]string{
+		migrate.Prisma:        "/migration.sql",
+		migrate.Supabase:      ".sql",
+		migrate.GolangMigrate: ".up.sql",
+	}[tool]
+	files := fileContents{"20260101000001_init" + suffix: create, "20260101000002_fill" + suffix: oldBackfillSQL}
+	return writeFolder(t, tool, files)
 }
 
 func checkThreeBatches(t *testing.T, url string) {
@@ -44,8 +58,7 @@ func TestMigrationInBatchesRunsInFolderOfEachTool(t *testing.T) {
 	t.Parallel()
 	for _, tool := range []migrate.Tool{migrate.GolangMigrate, migrate.Prisma, migrate.Supabase, migrate.Drizzle} {
 		url := clustertest.NewDatabase(t)
-		folder, _ := writeBackfill(t, tool, "stable", 3000)
-		_, err := runMigrations(t, url, 1, folder, planAllUp)
+		_, err := runMigrations(t, url, 1, writeBackfill(t, tool), planAllUp)
 		testkit.FailOnError(t, err)
 		checkThreeBatches(t, url)
 	}
@@ -81,28 +94,4 @@ func runOwnTool(t *testing.T, drizzleVersion, url string, f migrate.Folder) erro
 		return nil
 	}
 	return openLibrary(t, url, f).Up()
-}
-
-func TestMigrationInBatchesSaysWhetherOwnToolCanRunIt(t *testing.T) {
-	testkit.SkipIfShort(t)
-	t.Parallel()
-	for name, tool := range map[string]migrate.Tool{
-		"golang-migrate": migrate.GolangMigrate, "prisma": migrate.Prisma, "supabase": migrate.Supabase,
-		"stable": migrate.Drizzle, "one": migrate.Drizzle,
-	} {
-		t.Run(name, func(t *testing.T) {
-			small, _ := writeBackfill(t, tool, name, safersql.BatchRows-1)
-			testkit.FailOnError(t, runOwnTool(t, name, clustertest.NewDatabase(t), small))
-
-			url := clustertest.NewDatabase(t)
-			large, sql := writeBackfill(t, tool, name, 3000)
-			err := runOwnTool(t, name, url, large)
-			if (err != nil) != strings.Contains(sql, "cannot run it") {
-				t.Fatalf("got %v for:\n%s", err, sql)
-			}
-			if err == nil {
-				checkThreeBatches(t, url)
-			}
-		})
-	}
 }

@@ -2,6 +2,7 @@ package lint
 
 import (
 	"slices"
+	"strings"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 
@@ -12,6 +13,9 @@ import (
 	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
+
+// maxHarmlessRows is how many rows a statement may change without a finding, however slow it is.
+const maxHarmlessRows = 1000
 
 // checkManyChangedRows reports statements that change many rows. checkMissingWhere reports those without WHERE.
 func checkManyChangedRows(s *judgedStatement) {
@@ -29,7 +33,7 @@ func checkManyChangedRows(s *judgedStatement) {
 	} else if !isEstimated && fillsNewColumn && !s.isInDoBlock() { // for example from a new table
 		rows, message = s.estimateChangedRows(key), "%s %s up to %s of %s."
 	}
-	if rows <= safersql.BatchRows || rows < smallTableRows && !isSlow {
+	if rows <= maxHarmlessRows || (rows < smallTableRows && !isSlow) {
 		return
 	}
 
@@ -63,11 +67,10 @@ func (j *judgedStatement) withBatchAdvice(f Finding) Finding {
 	}
 
 	f.IsAboutLock, f.SaferSQL = true, "-- in batches, each in its own transaction, outside of the migration"
-	if j.Text != "" && !j.isInDoBlock() && !j.HasSecret() { // a part of a statement may depend on the rest
-		f.BatchedSQL = safersql.InBatches(j.Node, j.schema.Facts)
-	}
-	if f.BatchedSQL != "" {
-		f.SaferSQL = "-- in batches, in a migration of its own"
+	isWhole := j.Text != "" && !j.isInDoBlock() && !j.HasSecret() // a part of a statement may depend on the rest
+	if isWhole && safersql.CanRunInBatches(j.Node, j.schema.Facts) {
+		f.BatchedSQL = strings.TrimRight(strings.TrimSpace(sqltree.RemoveComments(j.Text)), ";")
+		f.SaferSQL = "-- with /db run, which uses batches; then in a later migration, only for unfinished rows"
 	}
 	return f
 }

@@ -46,13 +46,9 @@ func TestBackfillOfNewColumnWarnsWithItsRowsUnlessItWorksInBatches(t *testing.T)
 	} {
 		warnings := findWarnings(t, r, files...)
 		f, _ := ops.Find(warnings, func(f lint.Finding) bool { return f.Rule == "many-rows" })
-		if !strings.Contains(f.Message, "about 200,000 rows") || f.BatchedSQL == "" {
-			t.Errorf("%s: got %+v, want the rows and a migration", files, warnings)
-		}
-
-		left := findWarnings(t, r, addNote, f.BatchedSQL)
-		if f.LosesData != (len(left) > 0) || slices.ContainsFunc(left, func(f lint.Finding) bool { return !f.LosesData }) {
-			t.Errorf("%s in batches: got %+v, want only the statement's loss of data", files, left)
+		isLastStatement := f.BatchedSQL != "" && strings.HasSuffix(files[len(files)-1], f.BatchedSQL)
+		if !strings.Contains(f.Message, "about 200,000 rows") || !isLastStatement {
+			t.Errorf("%s: got %+v, want the rows and the statement for /db run", files, warnings)
 		}
 	}
 
@@ -77,41 +73,25 @@ func TestBackfillOfNewColumnWarnsWithItsRowsUnlessItWorksInBatches(t *testing.T)
 	}
 }
 
-func TestMigrationInBatchesLeavesSameRowsAsItsStatement(t *testing.T) {
-	testkit.SkipIfShort(t)
+func TestBatchesAreAdvisedOnlyWithKeyAndIndependentRows(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
-	r := openReader(t, url, migrate.GolangMigrate)
-	for _, key := range []string{"PRIMARY KEY (id)", "PRIMARY KEY (u)", `PRIMARY KEY (size, "Name")`, `UNIQUE ("Name"), ALTER "Name" SET NOT NULL`} {
-		clustertest.Exec(t, url, `DROP TABLE IF EXISTS "My Order", expected`,
-			`CREATE TABLE "My Order" AS SELECT n * 977 - 5000 AS id, md5(n::text)::uuid AS u, n % 2 AS size, 'n' || n AS "Name", 0 AS found, NULL AS note
-			FROM generate_series(1, 2500) n`, `CREATE TABLE expected AS TABLE "My Order"`, `ALTER TABLE "My Order" ADD `+key)
-		facts, err := r.ReadFacts(t.Context(), nil)
-		testkit.FailOnError(t, err)
-		inBatches := func(sql string) string {
-			return safersql.InBatches(script.Parse([]byte(sql)).Statements[0].Node, facts)
-		}
+	clustertest.Exec(t, url, "CREATE TABLE a (id int PRIMARY KEY, n int)", "CREATE TABLE b (n int UNIQUE)",
+		"CREATE TABLE c (id int NOT NULL UNIQUE)")
+	facts, err := openReader(t, url, migrate.GolangMigrate).ReadFacts(t.Context(), nil)
+	testkit.FailOnError(t, err)
 
-		for _, sql := range []string{
-			`UPDATE "My Order" SET found = found + 1, note = NULL WHERE note IS NULL OR size = 1 RETURNING id`,
-			`UPDATE public."My Order" o SET note = '$$ 100%s' FROM (VALUES (1)) v (id) WHERE v.id = o.size`,
-			`DELETE FROM "My Order" WHERE id % 3 = 0`,
-		} {
-			clustertest.Exec(t, url, inBatches(sql), strings.Replace(sql, `"My Order"`, "expected", 1))
-			const sameSQL = `SELECT (ARRAY(SELECT t::text FROM "My Order" t ORDER BY id) = ARRAY(SELECT t::text FROM expected t ORDER BY id))::text`
-			if clustertest.QueryText(t, url, sameSQL) != "true" {
-				t.Errorf("%s: the rows differ from those of %s", key, sql)
-			}
-		}
-
-		for _, sql := range []string{
-			`UPDATE "My Order" SET id = id + 1, u = NULL, "Name" = ''`, `UPDATE "My Order" SET note = '$batches$'`,
-			`UPDATE "My Order" SET found = (SELECT max(found) + 1 FROM "My Order")`, `INSERT INTO "My Order" TABLE expected`,
-			`WITH gone AS (DELETE FROM expected) DELETE FROM "My Order"`, "DELETE FROM expected",
-		} {
-			if got := inBatches(sql); got != "" {
-				t.Errorf("%s: got %s, want no migration", sql, got)
-			}
+	for sql, want := range map[string]bool{
+		"UPDATE a SET n = 1 FROM b":                  true,
+		"DELETE FROM c":                              true,
+		"DELETE FROM b":                              false,
+		"UPDATE a SET id = id + 1":                   false,
+		"UPDATE a SET n = (SELECT max(n) FROM a)":    false,
+		"INSERT INTO a VALUES (1)":                   false,
+		"WITH gone AS (DELETE FROM b) DELETE FROM a": false,
+	} {
+		if got := safersql.CanRunInBatches(script.Parse([]byte(sql)).Statements[0].Node, facts); got != want {
+			t.Errorf("%s: got %t, want %t", sql, got, want)
 		}
 	}
 }

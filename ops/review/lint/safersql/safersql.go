@@ -231,7 +231,7 @@ func AddColumn(f schema.Facts, key string, c *pg.AlterTableCmd) string {
 			}
 			value := sqltree.ExpressionSQL(con.GetRawExpr())
 			nextSteps = append(nextSteps, AlterTable(key, "ALTER COLUMN %s SET DEFAULT %s", name, value),
-				"-- fill the existing rows in batches, each in its own transaction")
+				"-- fill the existing rows with /db run, which uses batches")
 		case pg.ConstrType_CONSTR_CHECK:
 			nextSteps = append(nextSteps, AddThenValidateConstraint(key, f.NewConstraintName(key, con), con))
 		case pg.ConstrType_CONSTR_UNIQUE, pg.ConstrType_CONSTR_PRIMARY:
@@ -280,7 +280,7 @@ func addSequenceSQL(key, column string) string {
 	return JoinLines(
 		"CREATE SEQUENCE "+sequence+" OWNED BY "+Relation(key)+"."+sqltree.QuoteIdentifier(column)+";",
 		AlterTable(key, "ALTER COLUMN %s SET DEFAULT nextval('%s')", sqltree.QuoteIdentifier(column), strings.ReplaceAll(sequence, "'", "''")),
-		"-- fill the existing rows in batches, each in its own transaction",
+		"-- fill the existing rows with /db run, which uses batches",
 	)
 }
 
