@@ -159,6 +159,9 @@ func (s Status) findRunAndLaterSteps(applied []Migration, request int64) (own, l
 		default:
 			later = append(later, m)
 		}
+		if step.Request == request && step.IsFirst {
+			break
+		}
 	}
 	return own, later
 }

@@ -243,6 +243,7 @@ type RecordedStep struct {
 	Sum     string
 	From    string // the version or name before the step; empty before the first
 	Down    bool
+	IsFirst bool // of its run
 	At      time.Time
 	Took    time.Duration
 }

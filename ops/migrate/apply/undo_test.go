@@ -73,6 +73,14 @@ func TestUndoMakesFilesPendingAgain(t *testing.T) {
 			p.undo(p.migrate(3))
 			p.expectApplied("t1 t2")
 		},
+		"the same number in the run just before": func(p *undoProject) {
+			p.files[1] = undoFile{title: "t1", up: "CREATE TABLE t1 ();", down: "DROP TABLE t1;"}
+			p.requests = p.migrate() - 1
+			clustertest.Exec(p, p.url, "UPDATE "+recordedStepsTable.sql()+" SET asked = asked - interval '1 day'")
+
+			p.undo(p.migrate(2, 3))
+			p.expectApplied("t1")
+		},
 	})
 }
 

@@ -26,7 +26,7 @@ func (s Source) stepsFormat() format {
 		},
 		OptionalColumns: []string{"mark", "alias", "history"},
 		RowsSQL: `(SELECT json_agg(json_build_object('Request', request, 'Name', name, 'Sum', sum,
-			'From', from_version, 'Down', down,
+			'From', from_version, 'Down', down, 'IsFirst', step = 0,
 			'At', started, 'Took', (1e9 * extract(epoch FROM finished - started))::bigint, 'Unfinished', CASE WHEN finished IS NULL
 				THEN json_build_object('To', to_version, 'Applied', done, 'Of', statements, 'IsWhole', whole, 'Mark', t.mark) END)
 			ORDER BY started, step)
