@@ -178,9 +178,12 @@ func (t Tools) previewStatement(
 		return t.planBatches(ctx, session, wanted, plan)
 	}
 	server, err := session.RunReadOnly(ctx, read)
-	isLarge := errors.Is(err, tablerows.ErrTooManyRows) || errors.Is(err, apply.ErrSlowCount)
-	if isLarge && wanted.canRunInBatches() {
-		return t.planBatches(ctx, session, wanted, plan)
+	isSlow := errors.Is(err, apply.ErrSlowCount)
+	if (isSlow || errors.Is(err, tablerows.ErrTooManyRows)) && wanted.canRunInBatches() {
+		inBatches, batchErr := t.planBatches(ctx, session, wanted, plan)
+		if !isSlow || batchErr != nil || inBatches.Plan.RowCount > tablerows.MaxRows { // few rows keep their Undo
+			return inBatches, batchErr
+		}
 	}
 	if err != nil {
 		return planned, err

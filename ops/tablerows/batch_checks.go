@@ -26,7 +26,10 @@ func (s Statement) checkIndependentRows(
 	if err := s.split().checkCondition(ctx, c.conn); err != nil {
 		return b, err
 	}
-	if err := connect.ExecScript(ctx, c.conn, "EXPLAIN "+s.SQL); err != nil {
+	// The first plan of a session also locks the parents of partitions, while it fills PostgreSQL's cache.
+	explainSQL := "EXPLAIN " + s.SQL + "\n"
+	err := connect.ExecScript(ctx, c.conn, "SAVEPOINT first_plan", explainSQL, "ROLLBACK TO first_plan", explainSQL)
+	if err != nil {
 		return b, err
 	}
 	locks, _ := c.conn.Query(ctx, readTablesSQL) // CollectRows has its error

@@ -269,8 +269,9 @@ func TestBatchesEndAtLastKeyOfStartAndAllowNewPartitions(t *testing.T) {
 	t.Parallel()
 	d := newOwnedDatabase(t, "CREATE TABLE things (id int PRIMARY KEY, total int DEFAULT 1) PARTITION BY RANGE (id)",
 		"CREATE TABLE a PARTITION OF things FOR VALUES FROM (1) TO (100)",
-		"CREATE TABLE b PARTITION OF things FOR VALUES FROM (100) TO (301)",
-		"INSERT INTO things SELECT generate_series(1, 300)")
+		"CREATE TABLE b PARTITION OF things FOR VALUES FROM (100) TO (301) PARTITION BY RANGE (id)",
+		"CREATE TABLE b1 PARTITION OF b DEFAULT", "INSERT INTO things SELECT generate_series(1, 300)")
+	d.conn = clustertest.Connect(t, d.url+"&default_query_exec_mode=exec") // with empty caches
 
 	result, err := d.runBatches(multiplySQL+" WHERE total = 1", onceAfter(50, func() error {
 		d.exec("CREATE TABLE c PARTITION OF things DEFAULT", "INSERT INTO things VALUES (301), (302)")
