@@ -13,6 +13,8 @@ type RequestResult struct {
 	CanUndoMigration bool `json:"can_undo_migration,omitempty"`
 	// Rows is nil unless the request has changed rows, and has counted them.
 	Rows *RowBalance `json:"rows,omitempty"`
+	// BatchedRows counts the rows of its own table that a statement in batches has changed, in all its runs.
+	BatchedRows int64 `json:"batched_rows,omitempty"`
 }
 
 // UndoneFiles are migrations of one request that another request has undone.

@@ -56,12 +56,31 @@ func (t Tools) readChanges(ctx context.Context, database string, since time.Time
 		} else if r.State == approval.Succeeded || r.State == approval.Interrupted {
 			change.MayReturnRows = slices.Contains(returningCommands, r.Command)
 		}
+		change.StartedAt = r.StartedAt
+		change.BatchLimits = readBatchLimits(r)
 		change.HasRestoredBackup = r.Command == command.RestoreOverInfo.Path && r.State == approval.Succeeded
 		changes = append(changes, change)
 	}
 
 	slices.SortFunc(changes, func(a, b loss.Change) int { return a.At.Compare(b.At) })
 	return changes, nil
+}
+
+// readBatchLimits knows the deleted rows only of the statement's own table, and only after the run.
+func readBatchLimits(r approval.Request) map[loss.TableName]int64 {
+	result := requests.ReadResult(r)
+	if r.Command != command.RunInfo.Path || result.Rows != nil {
+		return nil
+	}
+
+	limits := map[loss.TableName]int64{}
+	for i, table := range rows.ListBatchDeletions(r) {
+		limits[loss.ParseTableName(table)] = loss.UnknownRows
+		if i == 0 && result.BatchedRows > 0 {
+			limits[loss.ParseTableName(table)] = result.BatchedRows
+		}
+	}
+	return limits
 }
 
 var returningCommands = []string{

@@ -88,6 +88,21 @@ func isAboutLockedRows(f lint.Finding) bool {
 	return f.Rule == "many-rows" || f.Rule == "change-without-where"
 }
 
+// CheckRowsForBatches refuses a statement that would stop halfway, at a row that PostgreSQL is known to refuse. It
+// drops the other findings about such rows: large tables often cannot be counted, and after a part of the run, the
+// counts include finished rows.
+func (s *StatementReview) CheckRowsForBatches(isResumed bool) error {
+	isAboutRows := func(f lint.Finding) bool { return f.Rule == "rows-in-the-way" }
+	for _, f := range ops.Filter(s.preview.Findings, isAboutRows) {
+		if f.PredictsRefusal() && !isResumed {
+			const hint = "The batches would stop there. Correct or exclude these rows first."
+			return &ops.Error{Message: f.Message, Hint: hint, SQL: f.OffendingRowsSQL}
+		}
+	}
+	s.preview.ReplaceFindings(slices.DeleteFunc(s.preview.Findings, isAboutRows))
+	return nil
+}
+
 // SwitchToBatches is for a statement whose rows dbbot neither locks for long nor saves. It reports whether the
 // statement may destroy values, which then need a backup unless an earlier request has taken one.
 func (s *StatementReview) SwitchToBatches(hasBackup bool) (destroysValues bool) {

@@ -158,9 +158,10 @@ func (s storedViews) formatTitle() string {
 	return statePrefixes[r.State] + s.shortPlan().Title
 }
 
-// resultTitle is empty unless the request has run to its end, and its outcome has a title.
+// resultTitle is empty unless the request has run to its end or has left a part, and its outcome has a title.
 func (s storedViews) resultTitle() string {
-	if s.request.State != approval.Succeeded && s.request.State != approval.Failed {
+	hasLeftRows := s.request.State == approval.Cancelled && ReadResult(s.request).BatchedRows > 0
+	if s.request.State != approval.Succeeded && s.request.State != approval.Failed && !hasLeftRows {
 		return ""
 	}
 	return s.shortOutcome().Title

@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrator"
+	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/tablerows"
 )
 
@@ -67,13 +68,17 @@ func (t Tools) planBatches(
 	if card.review, err = migrations.ReviewStatement(ctx, session, wanted.target, server, step); err != nil {
 		return planned, err
 	}
+	if err := card.review.CheckRowsForBatches(card.continues()); err != nil {
+		return planned, err
+	}
 	if card.continues() {
-		card.firstBackup = t.describeFirstBackup(ctx, plan.Alias, card.Position, maxFirstBackupAge)
+		card.firstBackup = t.describeFirstBackup(ctx, plan.Alias, card.Position)
 	}
 	card.destroysValues = card.review.SwitchToBatches(card.firstBackup != nil)
 	if plan.Recovery, err = t.RecoveryPoints.PlanStatementRecovery(ctx, &card.review, wanted.Risk()); err != nil {
 		return planned, err
 	}
+	card.takesBackup = plan.Recovery.Backup == policy.BeforeMigration
 	if card.GrowthBytes > 0 {
 		card.shortage, card.shortageErr = t.Statements.DescribeShortage(ctx, plan.Alias, card.GrowthBytes)
 	}
@@ -135,11 +140,9 @@ func (t Tools) findBatchRequest(ctx context.Context, database string, id approva
 }
 
 // describeFirstBackup names the copy from before the first batch. It is nil if there is none, or if it is too old.
-func (t Tools) describeFirstBackup(
-	ctx context.Context, database string, position tablerows.Position, maxAge time.Duration,
-) answer.Text {
+func (t Tools) describeFirstBackup(ctx context.Context, database string, position tablerows.Position) answer.Text {
 	first, err := t.findBatchRequest(ctx, database, approval.RequestID(position.FirstRequest))
-	if err != nil || time.Since(first.StartedAt) > maxAge { // dbbot then takes another one
+	if err != nil || time.Since(first.StartedAt) > maxFirstBackupAge { // dbbot then takes another one
 		return nil
 	}
 	return t.RecoveryPoints.DescribeRecoveryPoint(ctx, first, database, readRowPlan(first).Recovery)
@@ -151,3 +154,6 @@ func buildBatchCall(sql, database, position string) ops.CommandCall {
 	call.Args[command.PositionArg] = position
 	return call
 }
+
+// ListBatchDeletions returns the quoted tables from which a request deletes in batches, beginning with its own.
+func ListBatchDeletions(r approval.Request) []string { return readRowPlan(r).Batches.DeletedTables }

@@ -23,6 +23,7 @@ type batchCard struct {
 	review migrations.StatementReview
 
 	destroysValues bool
+	takesBackup    bool
 	firstBackup    answer.Text // nil unless it also serves this request
 	shortage       string
 	shortageErr    error
@@ -162,8 +163,18 @@ func (b batchCard) describeRun() []answer.Text {
 	work := lint.EstimateRowChange(b.Tag, b.Keys, b.Rows, b.Indexes)
 	work += time.Duration(float64(work) * float64(b.RoundTrip) / float64(tablerows.BatchTime))
 	duration := migrations.FormatApproximateDuration(work)
+	var further []string
+	if b.takesBackup {
+		further = append(further, "the backup")
+	}
 	if len(b.Triggers)+len(b.listRelatedTables()) > 0 {
-		duration += ", plus the time for triggers and related rows"
+		further = append(further, "the related changes")
+	}
+	if b.ReadsOtherRows {
+		further = append(further, "reading the other tables in each batch")
+	}
+	if len(further) > 0 {
+		duration += ", plus the time for " + strings.Join(further, ", and for ")
 	}
 
 	cost := "It takes " + duration + "."
@@ -172,7 +183,7 @@ func (b batchCard) describeRun() []answer.Text {
 	}
 	lines := []string{cost, "Meanwhile other sessions see a part of the change, and new rows may be missed."}
 	if b.ReadsTime {
-		lines = append(lines, "The present time is another one in each batch.")
+		lines = append(lines, "Each batch has its own now().")
 	}
 	return answer.NonEmptyLines(lines...)
 }

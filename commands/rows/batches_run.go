@@ -2,7 +2,7 @@ package rows
 
 import (
 	"context"
-	"math"
+	"errors"
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -23,6 +23,7 @@ const positionReadTimeout = 10 * time.Second
 func (t Tools) runBatches(ctx context.Context, plan rowChangePlan, run migrator.Run) (answer.View, error) {
 	request := run.Request
 	statement := plan.listRowStatements()[0]
+	statement.MayShowKeys = t.Policy.ShowsRowKeys(request.Target)
 	run.Steps[0].RunInstead = statement.StartBatches(int64(request.ID), plan.Batches.BatchStart)
 	start := run
 	start.Progress = func(string, int64, int64) { run.Progress("preparing the batches", 0, 0) }
@@ -41,14 +42,22 @@ func (t Tools) runBatches(ctx context.Context, plan rowChangePlan, run migrator.
 		return t.finishedBatchesView(ctx, request, plan, result), nil
 	}
 
+	if errors.Is(err, tablerows.ErrTableReplaced) {
+		const text = "It had changed %s before. Resume finds out where the table is now, or asks you."
+		rest := answer.Textf(text, answer.FormatGroupedCount(result.ChangedRows, "row"))
+		title := "Stopped the batches on " + formatTableName(plan.Batches.Table)
+		return plan.unfinishedBatchesView(request, title, rest), err
+	}
+
 	// The last batch may have been committed without an answer.
 	readCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), positionReadTimeout)
 	defer cancel()
 	position, readErr := t.readFinalPosition(readCtx, request, plan)
 	if readErr != nil || position.Request != int64(request.ID) {
-		return plan.stoppedBatchesView(request, "at least ", result.ChangedRows), err
+		title := plan.formatBatchTitle("at least ", result.ChangedRows) + ", and stopped"
+		return plan.unfinishedBatchesView(request, title, answer.PlainText(resumeText)), err
 	}
-	return plan.stoppedBatchesView(request, "", position.ChangedRows), err
+	return plan.stoppedBatchesView(request, position.ChangedRows), err
 }
 
 func (b batchEstimates) estimateRemainingBytes(passedKeys int64) int64 {
@@ -92,7 +101,7 @@ func (t Tools) inspectOrphanedBatches(
 	case position.Request == 0:
 		return command.ChangeNotDone, answer.View{Result: ops.RequestResult{Rows: &ops.RowBalance{}}}, nil
 	case !position.IsFinished:
-		view := plan.stoppedBatchesView(request, "", position.ChangedRows)
+		view := plan.stoppedBatchesView(request, position.ChangedRows)
 		return command.ChangePartial, view, nil
 	}
 
@@ -111,17 +120,29 @@ func (r rowChangePlan) formatBatchTitle(limit string, rows int64) string {
 	return formatRowChange(verb.past, count, verb.preposition, r.Batches.Table, 0)
 }
 
-func (r rowChangePlan) stoppedBatchesView(request approval.Request, limit string, rows int64) answer.View {
-	title := r.formatBatchTitle(limit, rows) + ", and stopped"
+const resumeText = "The finished batches remain. Resume continues after them, and changes no row twice."
+
+func (r rowChangePlan) stoppedBatchesView(request approval.Request, rows int64) answer.View {
+	if rows == 0 {
+		title := "Stopped before any row of " + formatTableName(r.Batches.Table) + " changed"
+		view := r.unfinishedBatchesView(request, title, answer.PlainText("Resume continues there."))
+		view.Result.Rows = &ops.RowBalance{}
+		return view
+	}
+
+	view := r.unfinishedBatchesView(request, r.formatBatchTitle("", rows)+", and stopped", answer.PlainText(resumeText))
+	view.Result.BatchedRows = rows
+	return view
+}
+
+func (r rowChangePlan) unfinishedBatchesView(request approval.Request, title string, rest answer.Text) answer.View {
 	resume := buildBatchCall(r.SQL, r.Alias, resumesPosition)
 	resume.Reason = request.Reason
 
-	const text = "The change of %s remains. Resume continues there, and changes no row twice."
-	view := answer.View{Title: title, Severity: ops.Warning, Short: answer.NewShort(ops.Warning, title)}
-	rest := answer.Textf(text, limit+answer.FormatGroupedCount(rows, "row"))
 	section := newSentenceSection("batches", "Batches", ops.NoSeverity, []answer.Text{rest})
 	section.ID = requests.PartlyCommittedSectionID // so the card has no Retry beside Resume
 	section.Buttons = []answer.Button{{Name: "Resume", Call: resume}}
+	view := answer.View{Title: title, Severity: ops.Warning, Short: answer.NewShort(ops.Warning, title)}
 	view.AddResults(section)
 	return view
 }
@@ -131,6 +152,7 @@ func (t Tools) finishedBatchesView(
 ) answer.View {
 	title := plan.formatBatchTitle("", result.ChangedRows)
 	view := answer.View{Title: title, Severity: ops.OK, Short: answer.NewShort(ops.OK, title)}
+	view.Result.BatchedRows = result.ChangedRows
 	view.Short.Lead = answer.Textf("This ran in batches on %v.", answer.StrongSpan(answer.ShortName(plan.Alias)))
 
 	severity := ops.NoSeverity
@@ -147,16 +169,32 @@ func (t Tools) finishedBatchesView(
 		severity = ops.Warning
 		matching = "The application may have written them meanwhile. To change them too, request the statement again."
 	}
-	lines := answer.NonEmptyLines(matching)
-
-	if first := approval.RequestID(result.FirstRequest); first != request.ID {
-		lines = append(lines, answer.JoinTexts(" ", answer.Textf("The number includes all runs since %s.", first),
-			t.describeFirstBackup(ctx, plan.Alias, result.Position, math.MaxInt64)))
-	}
-	view.AddResults(newSentenceSection("batches", "Batches", severity, lines))
+	view.AddResults(newSentenceSection("batches", "Batches", severity, answer.NonEmptyLines(matching)))
 	if result.UncheckedErr != nil {
-		return view.WithNotes(answer.PlainText("dbbot could not watch the replicas and the disk: " +
-			answer.ErrorText(result.UncheckedErr)))
+		reason := answer.ErrorText(result.UncheckedErr)
+		view = view.WithNotes(answer.PlainText("dbbot could not watch the replicas and the disk: " + reason))
+	}
+	if first := approval.RequestID(result.FirstRequest); first != request.ID {
+		return t.addFirstRequest(ctx, view, plan, first)
 	}
 	return view
+}
+
+// addFirstRequest adds the backup from before the first batch to the result of a resumed run.
+func (t Tools) addFirstRequest(
+	ctx context.Context, view answer.View, plan rowChangePlan, id approval.RequestID,
+) answer.View {
+	view.Short.Lead = answer.Textf("%v The number includes all runs since %s.", view.Short.Lead, id)
+	first, err := t.findBatchRequest(ctx, plan.Alias, id)
+	recovery := readRowPlan(first).Recovery
+	switch {
+	case err != nil:
+		return view.WithNotes(answer.Textf("dbbot could not look up the backup of %s: %s", id, answer.ErrorText(err)))
+	case plan.Recovery == migrations.RecoveryPlan{}:
+		return t.RecoveryPoints.AddOrphanedRecoveryPoint(ctx, first, plan.Alias, recovery, view)
+	}
+
+	// Only the newer backup gets buttons.
+	backup := t.RecoveryPoints.DescribeRecoveryPoint(ctx, first, plan.Alias, recovery)
+	return view.WithNotes(answer.NonEmptyTexts(backup)...)
 }

@@ -56,6 +56,24 @@ type Change struct {
 	MayRemove         Approved
 	MayReturnRows     bool // it has not counted them
 	HasRestoredBackup bool
+
+	// BatchLimits has the most rows that it can have deleted in batches since StartedAt, by table.
+	BatchLimits map[TableName]int64
+	StartedAt   time.Time
+}
+
+// UnknownRows is the limit for a table whose deleted rows nobody has counted.
+const UnknownRows = 1 << 40
+
+// explainByBatches allows for a backup in the middle of a run, so a part of the deleted rows explains a loss too.
+func (c Changes) explainByBatches(lost LostTable, from, to time.Time) bool {
+	var limit int64
+	for _, change := range c {
+		if change.StartedAt.Before(to) && change.At.After(from) {
+			limit += change.BatchLimits[lost.Name]
+		}
+	}
+	return limit > 0 && !lost.IsDropped && lost.RowsBefore-lost.Rows-limit < minRowDifference
 }
 
 // Changes has the oldest first.
@@ -115,7 +133,8 @@ func (r *Record) ApplyChanges(changes Changes) {
 		between := ops.Filter(changes, func(change Change) bool {
 			return !change.At.Before(b.Started) && !change.At.After(newer.Started)
 		})
-		if table.IsOpen() && Changes(between).explain(*table, nil) {
+		isInBatches := changes.explainByBatches(*table, b.Started, newer.Started)
+		if table.IsOpen() && (isInBatches || Changes(between).explain(*table, nil)) {
 			table.ApprovedAt = newer.Started
 			b.End = End{By: "deletion", Why: "it is the last one before an approved deletion"}
 		}

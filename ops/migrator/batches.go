@@ -1,6 +1,7 @@
 package migrator
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -63,7 +64,12 @@ func (s Service) RunBatches(
 	_, isExplained := errors.AsType[*ops.Error](err)
 	if pgErr, isServerError := errors.AsType[*pgconn.PgError](err); isServerError && !isExplained {
 		message, hint := apply.RedactServerError(pgErr, batches.SQL)
-		err = &ops.Error{Message: "PostgreSQL refused a batch: " + message + ".", Hint: hint, Cause: err}
+		batch := "a batch"
+		if result.ShownLastKey != "" {
+			batch = "the batch after the key " + ops.PrintableName(result.ShownLastKey)
+		}
+		hint = cmp.Or(hint, "Correct that before you resume.")
+		err = &ops.Error{Message: "PostgreSQL refused " + batch + ": " + message + ".", Hint: hint, Cause: err}
 	}
 	return result, err
 }
@@ -137,7 +143,7 @@ func (s *serverWatch) check(ctx context.Context, reservedBytes int64) (waitsFor 
 	})
 	s.checkedAt = time.Now()
 	if shortage != "" {
-		return "", &ops.Error{Message: shortage, Hint: "Add space, or let VACUUM free the old versions of the rows."}
+		return "", &ops.Error{Message: shortage, Hint: "Add space. If you have set disk_size, raise that too."}
 	}
 	return s.waitsFor, nil
 }

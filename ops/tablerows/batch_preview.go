@@ -28,6 +28,7 @@ type BatchPreview struct {
 	ClearedTables []string // in which foreign keys change references
 
 	ReadsTime          bool // now() differs in each batch
+	ReadsOtherRows     bool // in each batch again
 	ReadsOwnValues     bool // SET reads a column that it assigns
 	ExcludesChangedRow bool // a changed row no longer matches
 
@@ -69,6 +70,7 @@ func (s Statement) PreviewBatches(ctx context.Context, tx *pgx.Conn) (p BatchPre
 	p.HasCondition = b.where != nil
 	p.HasReturning = b.hasReturning
 	sqltree.Walk(s.Node, func(n *pg.Node) { p.ReadsTime = p.ReadsTime || sqltree.IsPresentTime(n) })
+	p.ReadsOtherRows = b.readsOtherRows()
 	p.ReadsOwnValues = slices.ContainsFunc(b.assignments, b.readsAssignedColumn)
 	p.ExcludesChangedRow, err = b.excludesChangedRows(ctx, tx, sampleSQL)
 	return p, err
@@ -84,14 +86,28 @@ func (b batchedStatement) previewPosition(ctx context.Context, tx *pgx.Conn, may
 
 	_, hasAllColumns := own.EndKey.list(b.table.KeyColumns)
 	p.HasSameKey = hasAllColumns && len(own.EndKey) == len(b.table.KeyColumns)
-	if p.HasSameKey && own.LastKey != nil {
-		for _, key := range b.table.formatSampleKeys([]string{own.LastKey.encode(b.table.KeyColumns)}, mayShowKeys) {
-			p.LastKey = key
-		}
+	if p.HasSameKey {
+		p.LastKey = b.formatLastKey(own, mayShowKeys)
 	}
 	_, p.IsReplaced, err = b.readTableState(ctx, tx, own)
 	p.IsReplaced = p.IsReplaced || !p.HasSameKey
 	return err
+}
+
+func (b batchedStatement) formatLastKey(p Position, mayShowAnyKey bool) string {
+	if p.LastKey == nil {
+		return ""
+	}
+	return strings.Join(b.table.formatSampleKeys([]string{p.LastKey.encode(b.table.KeyColumns)}, mayShowAnyKey), "")
+}
+
+// readsOtherRows reports whether the statement has a join or a subquery, which runs again in each batch.
+func (s statementParts) readsOtherRows() bool {
+	hasSubquery := false
+	for _, part := range append(slices.Clone(s.assignments), s.where) {
+		sqltree.Walk(part, func(n *pg.Node) { hasSubquery = hasSubquery || n.GetSubLink() != nil })
+	}
+	return hasSubquery || len(s.from) > 0
 }
 
 // sampleBytes is how much of a table an estimate reads. The planner's statistics know nothing about a new column.

@@ -20,14 +20,19 @@ const (
 	BatchTime = 100 * time.Millisecond
 	// maxBatchKeys limits a range whatever it matches, because the next one may match all rows.
 	maxBatchKeys = 20_000
-	// maxSingleRowTime limits a batch of one row, which cannot become smaller. It also limits the final count.
-	maxSingleRowTime = 10 * time.Minute
+	// minJoinedKeys keeps a range from shrinking in vain if most of its time goes to a join or a subquery.
+	minJoinedKeys = 1000
+	// maxSmallBatchTime limits a batch that would not become faster with fewer keys. It also limits the final count.
+	maxSmallBatchTime = 10 * time.Minute
 	// maxBatchPause limits the time without a batch, whether a lock, a replica or a lost connection is the reason.
 	maxBatchPause = 30 * time.Minute
 
 	minBatchRetryDelay = 10 * time.Millisecond
 	maxBatchRetryDelay = 2 * time.Second
 )
+
+// ErrTableReplaced means that the rows may no longer have the changes of the earlier batches.
+var ErrTableReplaced = errors.New("the table has been replaced")
 
 // batchSettingsSQL prepares a session. With the short lock timeout, a batch and not the application loses a deadlock.
 var batchSettingsSQL = strings.ReplaceAll(exactTextSQL, "SET LOCAL", "SET") +
@@ -49,8 +54,9 @@ type BatchRun struct {
 // BatchResult is also valid after an error. A further batch may have been committed then.
 type BatchResult struct {
 	Position
-	MatchingRows int64 // after the run, with CountsMatches
-	CountErr     error // why they could not be counted
+	ShownLastKey string // empty if the policy forbids showing it
+	MatchingRows int64  // after the run, with CountsMatches
+	CountErr     error  // why they could not be counted
 }
 
 // keyRange has the keys after the position, up to last.
@@ -79,6 +85,7 @@ func (b BatchRun) Run(ctx context.Context) (result BatchResult, err error) {
 
 	err = r.runUntilFinished(ctx)
 	result.Position = r.position
+	result.ShownLastKey = r.formatLastKey(r.position, b.MayShowKeys)
 	if err == nil && b.CountsMatches {
 		result.MatchingRows, result.CountErr = r.countMatches(ctx)
 	}
@@ -181,7 +188,8 @@ func (b *batchRunner) reloadPosition(ctx context.Context) error {
 	name := ops.PrintableName(b.table.BareName)
 	switch {
 	case isReplaced || stored.Request == 0 || stored.Batches < b.position.Batches:
-		return &ops.Error{Message: "Another change has replaced, rewritten or restored " + name + "."}
+		message := "Another change has replaced, rewritten or restored " + name + "."
+		return &ops.Error{Message: message, Cause: ErrTableReplaced}
 	case definition != b.definition:
 		return &ops.Error{Message: "Another change has altered " + name + "."}
 	case stored.Request != b.Request:
@@ -217,9 +225,9 @@ func (b *batchRunner) queueNextRange(batch *pgx.Batch, after rowValues) *keyRang
 func (b *batchRunner) runBatch(ctx context.Context) error {
 	current := b.next
 	before := b.position
-	timeout := maxSingleRowTime
-	if current.keys > 1 {
-		timeout = b.fixedTime + 2*b.chooseRowTime()
+	timeout := maxSmallBatchTime
+	if minKeys, rowTime := b.chooseLimits(); current.keys > minKeys {
+		timeout = b.fixedTime + 2*rowTime
 	}
 
 	var after Position
@@ -248,8 +256,13 @@ func (b *batchRunner) runBatch(ctx context.Context) error {
 	return nil
 }
 
-// chooseRowTime allows more than BatchTime if most of the time would otherwise go to a slow subquery.
-func (b *batchRunner) chooseRowTime() time.Duration { return max(BatchTime, b.fixedTime/4) }
+// chooseLimits returns the size below which a slow batch does not shrink, and the intended time for its rows.
+func (b *batchRunner) chooseLimits() (minKeys int64, rowTime time.Duration) {
+	if b.readsOtherRows() {
+		return minJoinedKeys, max(BatchTime, b.fixedTime)
+	}
+	return 1, BatchTime
+}
 
 // adaptSize takes the time of a batch of one row for the fixed time, until a later batch is faster.
 func (b *batchRunner) adaptSize(keys int64, took time.Duration, hasChangedRows bool) {
@@ -260,9 +273,9 @@ func (b *batchRunner) adaptSize(keys int64, took time.Duration, hasChangedRows b
 		b.fixedTime = min(b.fixedTime, took)
 	}
 
-	rowTime := max(took-b.fixedTime, time.Millisecond)
-	fitting := keys * int64(b.chooseRowTime()) / int64(rowTime)
-	b.size = max(1, min(fitting, 2*b.size, maxBatchKeys))
+	minKeys, rowTime := b.chooseLimits()
+	fitting := keys * int64(rowTime) / int64(max(took-b.fixedTime, time.Millisecond))
+	b.size = min(max(fitting, minKeys), 2*b.size, maxBatchKeys)
 }
 
 // classifyError returns what the run waits for if another attempt may succeed, and otherwise the reason of its end.
@@ -288,7 +301,7 @@ func (b *batchRunner) classifyError(ctx context.Context, err error) (waitsFor st
 	// A statement also fails if its table has been dropped or altered.
 	defer connect.DiscardTransaction(ctx, b.conn)
 	if change, isChanged := errors.AsType[*ops.Error](b.reloadPosition(ctx)); isChanged {
-		change.Cause = err
+		change.Cause = errors.Join(change.Cause, err)
 		return "", change
 	}
 	return "", err
@@ -298,7 +311,7 @@ func (b *batchRunner) classifyError(ctx context.Context, err error) (waitsFor st
 func (b *batchRunner) countMatches(ctx context.Context) (rows int64, _ error) {
 	defer connect.DiscardTransaction(ctx, b.conn)
 	err := connect.ExecScript(ctx, b.conn, "BEGIN READ ONLY", connect.DiscardPointSQL, "SET LOCAL lock_timeout = '10s'",
-		fmt.Sprint("SET LOCAL statement_timeout = ", maxSingleRowTime.Milliseconds()))
+		fmt.Sprint("SET LOCAL statement_timeout = ", maxSmallBatchTime.Milliseconds()))
 	if err != nil {
 		return 0, err
 	}

@@ -143,7 +143,8 @@ func (t *table) checkKeyStays(changedColumns []string) error {
 
 	hint := "Write a migration for it."
 	if len(t.ReferredBy) == 0 {
-		hint = "Request an INSERT of the new rows and a DELETE of the old ones together, with a semicolon between them."
+		hint = "Request an INSERT of the new rows and a DELETE of the old ones together, " +
+			"with a semicolon between them. For more than 100,000 rows, write a migration."
 	}
 
 	kind := "key"

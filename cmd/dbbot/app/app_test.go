@@ -62,7 +62,7 @@ func TestNewToolsFillsEveryConfiguredTool(t *testing.T) {
 		}},
 		"the least": {configtest.SmallFile, true, []string{
 			"Apps", "RedisPinger", "RedisReader", "Trends", "Alarms", "StatusPages", "Requests", "Audit", "AgentURL", "StateDatabase",
-			"Operator", "Readings", "Tasks", "Failures", "TaskRecords",
+			"Operator", "Readings", "Tasks", "Failures", "TaskRecords", "Exporter",
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {

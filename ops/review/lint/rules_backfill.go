@@ -1,10 +1,12 @@
 package lint
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/review/lint/locking"
@@ -69,10 +71,37 @@ func (j *judgedStatement) withBatchAdvice(f Finding) Finding {
 	f.IsAboutLock, f.SaferSQL = true, "-- in batches, each in its own transaction, outside of the migration"
 	isWhole := j.Text != "" && !j.isInDoBlock() && !j.HasSecret() // a part of a statement may depend on the rest
 	if isWhole && safersql.CanRunInBatches(j.Node, j.schema.Facts) {
-		f.BatchedSQL = strings.TrimRight(strings.TrimSpace(sqltree.RemoveComments(j.Text)), ";")
+		f.BatchedSQL = j.formatForBatches(f.Table)
 		f.SaferSQL = "-- with /db run, which uses batches; then in a later migration, only for unfinished rows"
 	}
 	return f
+}
+
+// formatForBatches returns the statement for a time when the application writes the columns that the plan adds.
+// A fill of such columns then must skip the rows that already have a value.
+func (j *judgedStatement) formatForBatches(key string) string {
+	statement := proto.Clone(j.Node).(*pg.Node)
+	update := statement.GetUpdateStmt()
+	for _, name := range targetColumns(update.GetTargetList()) {
+		column, _ := j.schema.Tables[key].Column(name)
+		isChecked := slices.Contains(sqltree.ReferencedColumns(update.WhereClause), name)
+		test := " IS NULL"
+		if column.HasDefault {
+			test = " IS NOT DISTINCT FROM (" + column.FilledValueSQL + ")"
+		}
+
+		table := cmp.Or(update.Relation.GetAlias().GetAliasname(), update.Relation.GetRelname())
+		isEmpty := sqltree.ParseExpression(sqltree.TableSQL(table, name) + test)
+		if !column.AddedByPlan || isChecked || isEmpty == nil { // nil if the default differs in each row
+			continue
+		}
+
+		if update.WhereClause != nil {
+			isEmpty = pg.MakeBoolExprNode(pg.BoolExprType_AND_EXPR, []*pg.Node{update.WhereClause, isEmpty}, 0)
+		}
+		update.WhereClause = isEmpty
+	}
+	return strings.TrimSuffix(sqltree.Deparse(statement), ";")
 }
 
 var (

@@ -1,6 +1,7 @@
 package livefacts
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -34,6 +35,7 @@ func TestBackfillOfNewColumnWarnsWithItsRowsUnlessItWorksInBatches(t *testing.T)
 		"ALTER TABLE orders ADD currency text, ADD rank int NOT NULL DEFAULT 0", "INSERT INTO orders VALUES (0, 1, 'sent', 'USD', 1)")
 	r := openReader(t, url, migrate.GolangMigrate)
 
+	unfinished := regexp.MustCompile(`IS NULL|rank = 0|level IS NOT DISTINCT FROM`)
 	const addNote = "ALTER TABLE orders ADD note text;"
 	for _, files := range [][]string{
 		{"UPDATE orders SET currency = 'EUR' WHERE currency IS NULL"},
@@ -42,13 +44,15 @@ func TestBackfillOfNewColumnWarnsWithItsRowsUnlessItWorksInBatches(t *testing.T)
 		{"UPDATE orders SET rank = 2 WHERE rank = 0"},
 		{addNote + "UPDATE orders SET note = '' WHERE note IS NULL"},
 		{addNote, "UPDATE orders SET note = '' WHERE note IS NULL"},
+		{addNote + "UPDATE orders SET note = state WHERE shop = 1 OR shop = 2"},
+		{"ALTER TABLE orders ADD level int DEFAULT 0; UPDATE orders SET level = shop WHERE shop = 1"},
 		{addNote, "WITH s AS (SELECT * FROM shops) UPDATE orders SET note = money FROM s WHERE s.id = shop"},
 	} {
 		warnings := findWarnings(t, r, files...)
 		f, _ := ops.Find(warnings, func(f lint.Finding) bool { return f.Rule == "many-rows" })
-		isLastStatement := f.BatchedSQL != "" && strings.HasSuffix(files[len(files)-1], f.BatchedSQL)
-		if !strings.Contains(f.Message, "about 200,000 rows") || !isLastStatement {
-			t.Errorf("%s: got %+v, want the rows and the statement for /db run", files, warnings)
+		skipsFinishedRows := len(unfinished.FindAllString(f.BatchedSQL, -1)) == 1
+		if !strings.Contains(f.Message, "about 200,000 rows") || !skipsFinishedRows {
+			t.Errorf("%s: got %+v, want the rows, and a statement that skips finished ones", files, warnings)
 		}
 	}
 
