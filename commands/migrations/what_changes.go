@@ -85,7 +85,8 @@ func (m migrationPreview) addIntent(short *answer.View) {
 
 func (m migrationPreview) listChanges(sql string) []answer.Text {
 	size := answer.FormatGroupedCount(int64(strings.Count(sql, "\n")+1), "line") + " of SQL"
-	changes := summarizeSteps(m.listStepsWithoutValues()).ListChanges(maxListedKinds)
+	net := summarizeSteps(m.listStepsWithoutValues()).OmitKeptColumns(m.Rehearsal.KeptColumns)
+	changes := net.ListChanges(maxListedKinds)
 	if len(changes) == 0 {
 		return answer.NonEmptyLines("The plan has " + size + ".")
 	}

@@ -211,3 +211,58 @@ func TestTitleNamesTheNetChange(t *testing.T) {
 		{"DROP TABLE a; CREATE TABLE a (); DROP TABLE a", "Drop table a"},
 	})
 }
+
+const prismaEnumChange = `CREATE TYPE "Mood_new" AS ENUM ('ok', 'sad');
+ALTER TABLE a ALTER x DROP DEFAULT;
+ALTER TABLE a ALTER x TYPE "Mood_new" USING (x::text::"Mood_new");
+ALTER TYPE "Mood" RENAME TO "Mood_old";
+ALTER TYPE "Mood_new" RENAME TO "Mood";
+DROP TYPE "public"."Mood_old";
+ALTER TABLE a ALTER x SET DEFAULT 'ok';`
+
+func TestTitleNamesTheNetChangeOfTypes(t *testing.T) {
+	const create = "CREATE TYPE t AS ENUM ('x');"
+	expectTitles(t, []titleCase{
+		{create + "DROP TYPE t; ALTER TABLE a ADD x int", "Add column a.x"},
+		{create + "ALTER TYPE t RENAME TO u", "Create type u"},
+		{create + "ALTER TYPE t SET SCHEMA s", "Create type s.t"},
+		{"DROP TYPE t;" + create, "Replace type t"},
+		{"ALTER TYPE t RENAME TO u; DROP TYPE u", "Drop type t"},
+		{prismaEnumChange, "Change the type of column a.x, with 2 other changes"},
+
+		{"ALTER TYPE t RENAME TO u", "Rename type t to u"},
+		{create + "DROP TYPE s.t", "Drop type s.t and create type t"},
+		{create + "DROP TYPE t CASCADE", "Drop type t and create type t"},
+	})
+}
+
+func TestTitleOmitsColumnThatEndsWithItsOldDefinition(t *testing.T) {
+	const addOther = "ALTER TABLE a ADD y int;"
+	const require = "ALTER TABLE a ALTER x DROP NOT NULL, ALTER x DROP DEFAULT;" +
+		"ALTER TABLE a ALTER x SET NOT NULL, ALTER x SET DEFAULT 1;"
+	isKept := map[string]bool{"a.x": true}
+
+	for _, tt := range []titleCase{
+		{require + addOther, "Add column a.y"},
+		{prismaEnumChange, "Replace type Mood"},
+
+		{"ALTER TABLE b ALTER x SET NOT NULL", "Set NOT NULL on column b.x"},
+		{"ALTER TABLE a ALTER x TYPE text USING lower(x)", "Change the type of column a.x"},
+		{"ALTER TABLE a ALTER x TYPE numeric USING x::int", "Change the type of column a.x"},
+		{"ALTER TABLE a DROP x, ADD x int", "Drop column a.x and add column a.x"},
+		{
+			strings.Replace(prismaEnumChange, "x::text", "lower(x::text)", 1),
+			"Change the type of column a.x and replace type Mood",
+		},
+	} {
+		if got := summarize(tt.sql).OmitKeptColumns(isKept).Title("Apply"); got != tt.want {
+			t.Errorf("%s: got %q, want %q", tt.sql, got, tt.want)
+		}
+	}
+
+	harmful := script.Parse([]byte("ALTER TABLE a ALTER x SET NOT NULL")).Statements
+	got := summarize(require + addOther).MarkHarmful(harmful).OmitKeptColumns(isKept).Title("Apply")
+	if !strings.HasPrefix(got, "Set NOT NULL on column a.x") {
+		t.Errorf("got %q, want the statement that causes a warning", got)
+	}
+}

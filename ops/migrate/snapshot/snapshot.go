@@ -215,3 +215,14 @@ func CompareColumns(before, after Schema) map[string]bool {
 	}
 	return exists
 }
+
+// FindKeptColumns returns the columns whose definitions are the same in both schemas, by names like "Order.total".
+func FindKeptColumns(before, after Schema) map[string]bool {
+	isKept := map[string]bool{}
+	for key, o := range after {
+		if o.Kind == "column" && before[key].Sum == o.Sum {
+			isKept[strings.ReplaceAll(strings.TrimPrefix(o.Name, "public."), `"`, "")] = true
+		}
+	}
+	return isKept
+}

@@ -363,6 +363,7 @@ func (r *rehearsalRun) recordSchemaChanges(ctx context.Context, before snapshot.
 	if err == nil {
 		r.trace.Changes = compareSchemas(before, after)
 		r.trace.ChangedColumns = snapshot.CompareColumns(before, after)
+		r.trace.KeptColumns = snapshot.FindKeptColumns(before, after)
 	}
 	return err
 }

@@ -65,3 +65,19 @@ func TestConstraintOfDomainIsListedOnlyIfDomainStays(t *testing.T) {
 		}
 	}
 }
+
+func TestRehearsalFindsColumnsThatEndWithTheirOldDefinitions(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	url := clustertest.NewDatabase(t)
+	clustertest.Exec(t, url, `CREATE TABLE "Tag" ("Same" int NOT NULL DEFAULT 1, required int, other int DEFAULT 1)`)
+	const sql = `ALTER TABLE "Tag" ALTER "Same" DROP NOT NULL, ALTER "Same" DROP DEFAULT, ALTER required DROP NOT NULL;
+		ALTER TABLE "Tag" ALTER "Same" SET NOT NULL, ALTER "Same" SET DEFAULT 1, ALTER required SET NOT NULL;
+		ALTER TABLE "Tag" ALTER other SET DEFAULT 2, ADD later int`
+
+	got := rehearseSteps(t, newTestRehearser(t), sameServerOptions(t, url), parseSteps(sql)).KeptColumns
+
+	if len(got) != 1 || !got["Tag.Same"] {
+		t.Errorf("got %v, want only Tag.Same", got)
+	}
+}

@@ -313,6 +313,7 @@ type Trace struct {
 	Changes []Change      // made to the schema by all files together; empty if a file was not applied
 
 	ChangedColumns map[string]bool // see snapshot.CompareColumns; nil if a file was not applied
+	KeptColumns    map[string]bool // see snapshot.FindKeptColumns
 
 	Reverses      reverse.Set    // empty unless Options.PreparesReverses is set, and all files have passed
 	reversedFiles []reverse.File // for the proof on rows; may be nil

@@ -15,6 +15,7 @@ type tableChange struct {
 	table           string // empty if the object belongs to none, or if the statement does not name it
 	isOfNewTable    bool   // earlier statements have created the table
 	dropsUnusedType bool   // without CASCADE, PostgreSQL refuses to drop the type of a column
+	castsToNewType  bool   // earlier statements have created the type, and the column gets its old values
 	isHarmful       bool   // see Summary.MarkHarmful
 
 	completesDefinition bool // see markPrivilegesOfDefinitions

@@ -1,9 +1,11 @@
 package summary
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/dbbot/dbbot/ops/sql/effects"
+	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
 // track records an effect, and links its change to the histories of its object and its table.
@@ -24,6 +26,12 @@ func (c *collector) track(found *tableChange, e effects.Effect) {
 		}
 	case e.Object == effects.Column && e.Table != nil:
 		found.history = trackPart(&found.tableHistory.Columns, e)
+		typeName := joinName(sqltree.StringValues(e.Node.GetColumnDef().GetTypeName().GetNames())...)
+		found.castsToNewType = e.Is(effects.Retype) && e.KeepsValues && c.types.Find(typeName).IsCertainlyNew()
+	case found.noun == "type" && e.Is(effects.Create, effects.Drop, effects.Rename) && !e.Cascades:
+		e.Name = joinName(e.Schema, e.Name)
+		e.NewName = joinName(cmp.Or(e.NewSchema, e.Schema), e.NewName)
+		found.history = trackPart(&c.types, e)
 	case e.IsOfIndexOrConstraint() && e.Name != "" && e.Is(effects.Create, effects.Drop):
 		if e.Object == effects.Constraint { // its name is only unique within the table
 			e.Name = e.TableKey() + "." + e.Name
@@ -32,7 +40,7 @@ func (c *collector) track(found *tableChange, e effects.Effect) {
 	}
 }
 
-// trackPart records an effect on a column, an index or a constraint, and returns the history of that object.
+// trackPart records an effect on a column, an index, a constraint or a type, and returns its history.
 func trackPart(parts *effects.Tracker, e effects.Effect) *effects.History {
 	if e.Is(effects.Create) {
 		parts.TrackColumn(e)
@@ -57,6 +65,10 @@ func listNetChanges(changes []tableChange) (net []tableChange) {
 			continue
 		case c.noun == "column" && h != nil && isReversedOrPartOfColumn(c.action, h):
 			continue
+		case c.noun == "type" && h != nil && h.IsDropped && c.action == rename:
+			continue
+		case c.noun == "type" && h != nil && c.action != rename:
+			c.name = cmp.Or(h.OldName, h.Name)
 		case isNew && c.noun == "column":
 			c.name = c.table + "." + h.Name
 		case isNew && h == table:

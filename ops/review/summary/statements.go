@@ -20,6 +20,7 @@ type collector struct {
 	seen    map[tableChange]bool
 	tables  effects.Tracker
 	rules   effects.Tracker // indexes and constraints
+	types   effects.Tracker
 }
 
 func (c *collector) addOnce(found tableChange) {

@@ -52,6 +52,15 @@ func (s Summary) MarkHarmful(statements []script.Statement) Summary {
 	return Summary{changes: changes}
 }
 
+// OmitKeptColumns leaves out the changes of columns that end with their old definitions, unless they are harmful.
+func (s Summary) OmitKeptColumns(isKept map[string]bool) Summary {
+	definitionActions := []action{require, allowNull, setDefault, dropDefault}
+	return Summary{changes: ops.Filter(s.changes, func(c tableChange) bool {
+		keepsValues := c.castsToNewType || slices.Contains(definitionActions, c.action)
+		return c.isHarmful || !keepsValues || !isKept[c.name]
+	})}
+}
+
 // DeletesData reports whether a statement drops a table or a column, or deletes rows.
 func (s Summary) DeletesData() bool {
 	return slices.ContainsFunc(s.changes, func(c tableChange) bool {

@@ -80,6 +80,11 @@ func mergeReplacements(inOrder []tableChange) (merged []tableChange) {
 }
 
 func (t tableChange) replaces(earlier tableChange) bool {
+	if t.noun == "type" && earlier.noun == "type" { // the new one may be created first, under another name
+		return t.name == earlier.name && (t.dropsUnusedType || earlier.dropsUnusedType) &&
+			(t.action == create || earlier.action == create)
+	}
+
 	isCreation := t.action == create || t.action == add || t.action == replace
 	if !isCreation || earlier.action != dropRule {
 		return false
@@ -126,7 +131,7 @@ func (t tableChange) rank() action {
 	switch {
 	case t.isOfNewTable && t.action >= updateRows, t.completesDefinition: // it only completes the object
 		return comment + t.action
-	case t.dropsUnusedType:
+	case t.dropsUnusedType && t.action == drop:
 		return dropRule
 	case t.addsIndexOrConstraint(): // unlike a new table, it can block or fail
 		return replace
