@@ -157,13 +157,13 @@ func checkCopiedBytes(tables []SavedTable) error {
 		return nil
 	}
 
-	reason := newReason("It changes values in %v of %s, and dbbot saves up to %v.",
-		ops.Bytes(bytes), DescribeTables(tables), ops.Bytes(MaxSavedBytes))
-	if slices.ContainsFunc(tables, func(t SavedTable) bool { return t.IsWritten }) {
-		reason.Message += " In a larger table, it saves only a plain UPDATE or DELETE of up to " +
-			FormatRowLimit() + "."
+	if !slices.ContainsFunc(tables, func(t SavedTable) bool { return t.IsWritten }) {
+		return newReason("What it drops needs a copy of %v of %s, and dbbot saves up to %v.",
+			ops.Bytes(bytes), DescribeTables(tables), ops.Bytes(MaxSavedBytes))
 	}
-	return reason
+	return newReason("It changes values in %v of %s, and dbbot saves up to %v. "+
+		"In a larger table, it saves only a plain UPDATE or DELETE of up to %s.",
+		ops.Bytes(bytes), DescribeTables(tables), ops.Bytes(MaxSavedBytes), FormatRowLimit())
 }
 
 // FormatRowLimit says how many rows of one statement dbbot saves.

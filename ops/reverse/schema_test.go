@@ -72,6 +72,12 @@ func TestFileWithoutAProvedReverseHasNone(t *testing.T) {
 			sql:    "DROP TABLE large",
 			reason: "dbbot saves up to 32 MB",
 		},
+		{
+			before: "CREATE TABLE large AS SELECT n, repeat('x', 1000) AS body FROM generate_series(1, 36000) n;" +
+				"ALTER TABLE large ADD PRIMARY KEY (n), ADD note text",
+			sql:    "ALTER TABLE large DROP note",
+			reason: "What it drops needs a copy",
+		},
 	} {
 		t.Run(c.reason, func(t *testing.T) {
 			t.Parallel()
