@@ -1,6 +1,7 @@
 package migrations
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -60,6 +61,7 @@ type blockedTable struct {
 // warnings also has the tables that stay blocked during a backfill.
 func (m migrationPreview) blockedTablesParagraph() *answer.Section {
 	var lines []answer.Text
+	var longLocks []blockedTable // the longest of each transaction
 	isHarmful := m.severity() >= ops.Warning
 	for step, s := range m.steps {
 		file, harms := s.Script, m.Harms.OfFile(s.Step.Migration.Name)
@@ -81,15 +83,14 @@ func (m migrationPreview) blockedTablesParagraph() *answer.Section {
 				name := answer.LiteralName(schema.DisplayName(tables[0].lock.Relation)) // the warning says who waits
 				lines = append(lines, answer.Textf("For %v, %s", name, tables[0].describeDuration()))
 			case len(joinedWarnings) > 1: // their sentence names the tables
-				longest := m.omitUnnoticedLocks(tables)[0]
-				const format = "For the longest lock, from %s, %s"
-				lines = append(lines, answer.Textf(format, longest.position, longest.describeDuration()))
+				longLocks = append(longLocks, m.omitUnnoticedLocks(tables)[0])
 			default:
 				lines = append(lines, describeBlockedTables(tables)...)
 			}
 		}
 	}
 
+	lines = slices.Concat(describeLongestLock(longLocks), lines)
 	lines = answer.TruncateLines(maxBlockedTables, lines, "The full plan has %d more locks.")
 	if len(lines) == 0 {
 		return nil
@@ -100,6 +101,20 @@ func (m migrationPreview) blockedTablesParagraph() *answer.Section {
 	paragraph.ID = requests.EstimateSectionID
 	paragraph.Forecast = m.forecastTableLock()
 	return paragraph
+}
+
+// describeLongestLock returns at most one line. A lock without an estimate may be the longest.
+func describeLongestLock(locks []blockedTable) []answer.Text {
+	if len(locks) == 0 {
+		return nil
+	}
+
+	longest, isUntimed := ops.Find(locks, func(t blockedTable) bool { return t.UntimedStatement != "" })
+	if !isUntimed {
+		longest = slices.MaxFunc(locks, func(a, b blockedTable) int { return cmp.Compare(a.InServer, b.InServer) })
+	}
+	const format = "For the longest lock, from %s, %s"
+	return []answer.Text{answer.Textf(format, longest.position, longest.describeDuration())}
 }
 
 // listBlockedTables follows the statements of one transaction, from the index first to before end.

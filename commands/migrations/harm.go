@@ -27,12 +27,18 @@ func (m migrationPreview) harmParagraphs(asker command.Asker) (paragraphs []*ans
 		return cmp.Or(cmp.Compare(b.Level, a.Level), cmp.Compare(a.Kind, b.Kind))
 	})
 
+	isExplained := map[string]bool{}
 	for i, h := range harms {
 		isFailure := h.Kind == harm.Fails || h.Detector == harm.Statements
 		standsAlone := i < maxShownRisks && (isFailure || h.Kind == harm.ChangesAccess)
 		if i == 0 || standsAlone || h.Kind != harms[i-1].Kind || h.Level != harms[i-1].Level {
 			paragraphs = append(paragraphs, answer.Paragraph(h.Level))
 		}
+
+		if h.Kind == harm.Blocks && isExplained[h.Finding.Why] {
+			h.Finding.Why = ""
+		}
+		isExplained[h.Finding.Why] = true
 
 		paragraph := paragraphs[len(paragraphs)-1]
 		paragraph.Lines = append(paragraph.Lines, m.describeHarm(h)...)
@@ -122,10 +128,14 @@ func (m migrationPreview) describeCertaintyOfLoss() string {
 // dataLossParagraph lists all losses. It has the colour of the plan, so that a card never shows them without one.
 func (m migrationPreview) dataLossParagraph() *answer.Section {
 	losses := m.Harms.OfKind(harm.LosesData)
-	lines := ops.Map(losses, func(h harm.Harm) answer.Text {
-		f := h.Finding
+	sameLosses := ops.GroupBy(losses, func(h harm.Harm) string { return h.Finding.Message + h.Finding.AllowReason })
+	lines := ops.Map(sameLosses, func(same []harm.Harm) answer.Text {
+		f := same[0].Finding
 		if _, hasSize := m.Facts.Tables[f.Table]; hasSize && f.Rule == "change-without-where" {
 			f.Message = strings.TrimSuffix(f.Message, ".") + " (" + m.Facts.TableWithPartitions(f.Table).Size() + ")."
+		}
+		if len(same) > 1 {
+			f.Message += " This holds for each of " + answer.FormatGroupedCount(int64(len(same)), "statement") + "."
 		}
 		return answer.PlainText(f.Message + describeAllowance(f))
 	})

@@ -260,3 +260,17 @@ func TestDetailsHaveUncheckedValuesOfWidenedRule(t *testing.T) {
 		}
 	}
 }
+
+func TestCardStatesTheSameLossOfManyStatementsOnce(t *testing.T) {
+	sql := strings.Repeat("DELETE FROM orders WHERE id = 1;\n", 200) + "ALTER TABLE orders DROP total;"
+
+	card := newCardFixture(t, sql).Plan(t, "migrate up orders").View.Short.FormatText()
+
+	for _, words := range []string{
+		"Rows of orders are deleted.", "This holds for each of 200 statements.", "total of orders is dropped.",
+	} {
+		if got := strings.Count(card, words); got != 1 {
+			t.Errorf("got %q %d times, want once:\n%s", words, got, card)
+		}
+	}
+}

@@ -138,3 +138,15 @@ func TestPlanOmitsLocksOnlyOnTablesThatAreEmptyAndUnused(t *testing.T) {
 		})
 	}
 }
+
+func TestCardOfSeveralFilesGivesEachReasonAndTheLongestLockOnce(t *testing.T) {
+	files := []string{formatIndexes(3), "CREATE INDEX ON t6 (a);\nCREATE INDEX ON t7 (a);"}
+
+	card := newIndexFixture(t, files...).Plan(t, "migrate up orders").View.Short.FormatText()
+
+	for _, words := range []string{"CONCURRENTLY avoids that", "longest lock", "lock, from line 1 of 0005_next"} {
+		if got := strings.Count(card, words); got != 1 {
+			t.Errorf("got %q %d times, want once:\n%s", words, got, card)
+		}
+	}
+}
