@@ -186,7 +186,8 @@ func (m migrationPreview) stepSection(i int, s apply.PreparedStep) answer.Sectio
 	section.Lines = append(section.Lines, m.describeHalfBuiltIndexes(s)...)
 	if !m.HasPassedRehearsal() {
 		for _, warning := range s.Script.PrismaWarnings {
-			section.Lines = append(section.Lines, answer.PlainText("Prisma warns: "+ops.Printable(warning, maxSQLRunes)))
+			line := answer.PlainText("Prisma warns: " + ops.Printable(warning, maxSQLRunes))
+			section.Lines = append(section.Lines, line)
 		}
 	}
 	section.Lines = slices.Concat(section.Lines, m.wholeFileTraceLines(i), m.blockingLines(i), m.findingLines(findings))

@@ -149,7 +149,8 @@ var commandPhrases = []commandPhrase{
 		Path:        command.HelpInfo.Path,
 		Explanation: "dbbot does not show or change URLs and passwords. Do that at your provider. You can request changes of data here.",
 		Phrases: []string{
-			"credentials", "database_url", "password", "url", "database credentials", "database password", "db password",
+			"credentials", "database_url", "password", "url", "database credentials", "database password",
+			"db password",
 			"database url", "db url", "connection string",
 		},
 	},

@@ -42,7 +42,8 @@ func TestOnlyStatementsOfLiveReleaseCauseWarning(t *testing.T) {
 func TestRateOfCallsCountsOnlyTheSecondsSinceTheRelease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var r Result
-		r.LiveCode.Reading = trend.StatementReading{At: time.Now().Add(-3 * time.Second), Calls: map[int64]int64{7: 300}}
+		calls := map[int64]int64{7: 300}
+		r.LiveCode.Reading = trend.StatementReading{At: time.Now().Add(-3 * time.Second), Calls: calls}
 		recorded := compare.RecordedStatement{ID: 7, Usage: compare.Usage{CallsOfAllRoles: 306}}
 
 		live, _ := r.splitStatements([]compare.LiveStatement{{RecordedStatement: recorded}})
