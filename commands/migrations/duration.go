@@ -208,8 +208,8 @@ func (m migrationPreview) batchAdviceParagraph() *answer.Section {
 		return nil
 	}
 
-	const advice = "To avoid the long lock, change only the schema here, and type the /db run line of the full plan. " +
-		"Then keep that statement in a later migration, with a condition that excludes finished rows."
+	const advice = "To avoid the long lock, end the file before that statement, and then type the /db run line " +
+		"of the full plan. Put it and the rest into a later migration, with a condition that excludes finished rows."
 	paragraph := answer.Paragraph(ops.NoSeverity, answer.PlainText(advice))
 	paragraph.ID = requests.LockAdviceSectionID
 	return paragraph

@@ -82,7 +82,8 @@ func newLargeTableFixture(t *testing.T, files ...string) *MigrationFixture {
 
 func TestColumnThatTwoFilesRenameKeepsItsWarning(t *testing.T) {
 	s := newCardFixture(t, "ALTER TABLE orders RENAME total TO a;", "ALTER TABLE orders RENAME a TO b;")
-	if card := s.Plan(t, "migrate up orders").View.Short.FormatText(); !strings.Contains(card, "renamed: orders.total") {
+	card := s.Plan(t, "migrate up orders").View.Short.FormatText()
+	if !strings.Contains(card, "renamed: orders.total") {
 		t.Errorf("got\n%s\nwant a warning about the name that live code uses", card)
 	}
 }

@@ -199,7 +199,7 @@ func TestTitleNamesTheNetChange(t *testing.T) {
 		{addKept + "ALTER TABLE a RENAME x TO y; ALTER TABLE a RENAME y TO x", "Add column a.kept"},
 		{addKept + "ALTER TABLE a RENAME TO b; ALTER TABLE b RENAME TO a", "Add column a.kept"},
 		{addKept + "CREATE INDEX i ON a (x); DROP INDEX i", "Add column a.kept"},
-		{addKept + "ALTER TABLE a ADD CONSTRAINT c CHECK (x > 0); ALTER TABLE a DROP CONSTRAINT c", "Add column a.kept"},
+		{addKept + "ALTER TABLE a ADD CONSTRAINT c UNIQUE (x); ALTER TABLE a DROP CONSTRAINT c", "Add column a.kept"},
 		{"ALTER TABLE a ALTER x SET NOT NULL; ALTER TABLE a ALTER x DROP NOT NULL", "Allow NULL in column a.x"},
 		{"ALTER TABLE a ALTER x DROP DEFAULT; ALTER TABLE a ALTER x SET DEFAULT 1", "Set the default of column a.x"},
 		{"ALTER TABLE a ADD x int; ALTER TABLE a ALTER x SET DEFAULT 1", "Add column a.x"},
