@@ -36,7 +36,7 @@ func interruptBatches(t *testing.T, random *rand.Rand) {
 	h := newCrashEnvironment(t)
 	h.createCaseDatabases(t, here)
 	url := here[0].shop.URL
-	line := "run UPDATE things SET total = total * 100 "+here[0].name()
+	line := "run UPDATE things SET total = total * 100 " + here[0].name()
 	clustertest.Exec(t, url,
 		"CREATE TABLE things (id uuid PRIMARY KEY, total bigint DEFAULT 1, visits int DEFAULT 0, is_new bool)",
 		fmt.Sprintf("INSERT INTO things SELECT md5(n::text)::uuid FROM generate_series(1, %d) n", batchedRows))
