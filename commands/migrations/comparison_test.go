@@ -42,9 +42,14 @@ var frequentStatement = compare.LiveStatement{
 	Error: compare.ServerError{Code: "42703", Message: `column "phone" does not exist`},
 }
 
+var oneSkippedStatement = compare.StatementReport{
+	Total:        9,
+	Checked:      7,
+	Skipped:      1,
+	KnownSkipped: []compare.LiveStatement{frequentStatement},
+}
+
 func TestComparisonAppearsOnCardAndNeverRefuses(t *testing.T) {
-	skipped := compare.StatementReport{Total: 9, Checked: 7, Skipped: 1}
-	skipped.KnownSkipped = []compare.LiveStatement{frequentStatement}
 	frequent := frequentStatement
 	recursion := compare.ServerError{Code: "42P17", Message: `infinite recursion detected in policy for relation "members"`}
 	members := compare.AccessFailure{Table: "public.members", Roles: []string{"anon", "web"}, Commands: []string{"SELECT", "UPDATE", "DELETE"}, Error: recursion}
@@ -61,7 +66,7 @@ func TestComparisonAppearsOnCardAndNeverRefuses(t *testing.T) {
 		want   ops.Severity
 	}{
 		{"nothing changes", compare.Report{Statements: compare.StatementReport{Total: 230, Checked: 212}}, ops.OK},
-		{"a statement of a changed table is skipped", compare.Report{Statements: skipped}, ops.OK},
+		{"a statement of a changed table is skipped", compare.Report{Statements: oneSkippedStatement}, ops.OK},
 		{"a function is too slow", compare.Report{Statements: compare.StatementReport{Total: 9, Checked: 9}, UntriedCode: []string{"pay"}}, ops.Unknown},
 		{"a live statement fails", compare.Report{
 			Statements: compare.StatementReport{Total: 230, Checked: 212, Failing: []compare.LiveStatement{frequent}},
