@@ -26,7 +26,8 @@ func findRowKey(t schema.Table) []string {
 	}
 
 	index, _ := ops.Find(t.Indexes, func(i schema.Index) bool {
-		required := ops.Filter(t.Columns, func(c schema.Column) bool { return c.NotNull && slices.Contains(i.Columns, c.Name) })
+		isRequired := func(c schema.Column) bool { return c.NotNull && slices.Contains(i.Columns, c.Name) }
+		required := ops.Filter(t.Columns, isRequired)
 		return i.Unique && i.Valid && !i.Partial && len(required) == len(i.Columns)
 	})
 	return index.Columns
