@@ -167,7 +167,7 @@ func (t Tools) finishedBatchesView(
 		count := answer.FormatGroupedCount(result.MatchingRows, "row")
 		view.Short.Title += ", but " + count + " still " + ops.Plural(int(result.MatchingRows), "matches", "match")
 		severity = ops.Warning
-		matching = "The application may have written them meanwhile. To change them too, request the statement again."
+		matching = "The application may have written them meanwhile, or their new values match too."
 	}
 	view.AddResults(newSentenceSection("batches", "Batches", severity, answer.NonEmptyLines(matching)))
 	if result.UncheckedErr != nil {

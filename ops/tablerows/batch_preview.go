@@ -155,7 +155,7 @@ func (s statementParts) readsAssignedColumn(expression *pg.Node) bool {
 }
 
 // excludesChangedRows tries the condition on the values that some rows would get. If it cannot compute those, it
-// expects that a condition on an assigned column excludes them.
+// expects that only of a statement that is harmless to repeat.
 func (b batchedStatement) excludesChangedRows(ctx context.Context, tx *pgx.Conn, sampleSQL string) (bool, error) {
 	if b.setColumns == nil || b.where == nil || !b.readsAssignedColumn(b.where) {
 		return b.setColumns == nil, nil
@@ -175,7 +175,7 @@ func (b batchedStatement) excludesChangedRows(ctx context.Context, tx *pgx.Conn,
 		return err
 	})
 	if err != nil || unsafe != nil || len(b.from) > 0 || len(newValues) < len(b.assignments) {
-		return true, err
+		return !slices.ContainsFunc(b.assignments, b.readsAssignedColumn), err
 	}
 
 	var columns []string

@@ -183,6 +183,9 @@ func TestPreviewKnowsWhetherChangedRowsStillMatch(t *testing.T) {
 		"UPDATE things SET total = total * 100, note = '' WHERE note IS NULL": true,
 		"UPDATE things SET note = 'B' WHERE note <> 'C'":                      false,
 		"DELETE FROM things WHERE id > 5":                                     true,
+
+		multiplySQL + " FROM (VALUES (1)) v WHERE total > 0":                 false,
+		"UPDATE things SET note = '' FROM (VALUES (1)) v WHERE note IS NULL": true,
 	} {
 		preview, err := d.previewBatches(sql)
 		d.failOnError(sql, err)
