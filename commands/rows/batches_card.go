@@ -35,11 +35,15 @@ func (b batchCard) listRelatedTables() []string {
 	return ops.Subtract(slices.Concat(b.DeletedTables, b.ClearedTables), []string{b.Table})
 }
 
+func (b batchCard) listCascadedTables() []string {
+	return ops.Subtract(b.DeletedTables, []string{b.Table})
+}
+
 func (b batchCard) view() answer.View {
 	verb := findRowVerb(b.Node)
 	title := fmt.Sprintf("%s about %s %s %s", verb.command, schema.FormatRows(b.Rows), verb.preposition,
 		formatTableName(b.Table))
-	if cascades := ops.Subtract(b.DeletedTables, []string{b.Table}); len(cascades) > 0 {
+	if cascades := b.listCascadedTables(); len(cascades) > 0 {
 		title += " and related rows of " + formatTablesInTitle(cascades)
 	}
 	title += " in batches"
@@ -144,7 +148,7 @@ func (b batchCard) spaceSection() *answer.Section {
 }
 
 func (b batchCard) describeRelatedRows() (lines []answer.Text) {
-	if deleted := ops.Subtract(b.DeletedTables, []string{b.Table}); len(deleted) > 0 {
+	if deleted := b.listCascadedTables(); len(deleted) > 0 {
 		lines = append(lines, answer.Textf("Foreign keys also delete rows of %v.", joinTableNames(deleted)))
 	}
 	if len(b.ClearedTables) > 0 {

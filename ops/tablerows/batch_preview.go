@@ -68,7 +68,6 @@ func (s Statement) PreviewBatches(ctx context.Context, tx *pgx.Conn) (p BatchPre
 
 	p.Table = b.table.Name
 	p.HasCondition = b.where != nil
-	p.HasReturning = b.hasReturning
 	sqltree.Walk(s.Node, func(n *pg.Node) { p.ReadsTime = p.ReadsTime || sqltree.IsPresentTime(n) })
 	p.ReadsOtherRows = b.readsOtherRows()
 	p.ReadsOwnValues = slices.ContainsFunc(b.assignments, b.readsAssignedColumn)
@@ -169,11 +168,7 @@ func (b batchedStatement) excludesChangedRows(ctx context.Context, tx *pgx.Conn,
 			newValues[target.GetName()] = "(" + sqltree.ExpressionSQL(value) + ")"
 		}
 	}
-	var unsafe *sideeffects.Finding
-	err := sideeffects.WithCatalogSettings(ctx, tx, func() (err error) {
-		unsafe, err = sideeffects.Find(ctx, tx, sideeffects.Code{SQL: b.sql, Nodes: b.assignments})
-		return err
-	})
+	unsafe, err := findSideEffect(ctx, tx, sideeffects.Code{SQL: b.sql, Nodes: b.assignments})
 	if err != nil || unsafe != nil || len(b.from) > 0 || len(newValues) < len(b.assignments) {
 		return !slices.ContainsFunc(b.assignments, b.readsAssignedColumn), err
 	}

@@ -28,11 +28,7 @@ func checkNoSideEffects(ctx context.Context, tx *pgx.Conn, sql string, nodes ...
 		return &ops.Error{Message: "It contains a second statement that writes.", Hint: "Write them one after the other, with a semicolon between them."}
 	}
 
-	var unsafe *sideeffects.Finding
-	err := sideeffects.WithCatalogSettings(ctx, tx, func() (err error) {
-		unsafe, err = sideeffects.Find(ctx, tx, sideeffects.Code{SQL: sql, Nodes: nodes, MustRepeat: true})
-		return err
-	})
+	unsafe, err := findSideEffect(ctx, tx, sideeffects.Code{SQL: sql, Nodes: nodes, MustRepeat: true})
 	if err != nil || unsafe == nil {
 		return err
 	}
@@ -40,6 +36,15 @@ func checkNoSideEffects(ctx context.Context, tx *pgx.Conn, sql string, nodes ...
 		Message: "Its condition calls " + ops.PrintableName(unsafe.Function) + "(), which may change something or find other rows each time.",
 		Hint:    "dbbot counts the rows before the approval, so use fixed values instead.",
 	}
+}
+
+// findSideEffect returns nil if the code is safe.
+func findSideEffect(ctx context.Context, tx *pgx.Conn, code sideeffects.Code) (unsafe *sideeffects.Finding, err error) {
+	err = sideeffects.WithCatalogSettings(ctx, tx, func() (err error) {
+		unsafe, err = sideeffects.Find(ctx, tx, code)
+		return err
+	})
+	return unsafe, err
 }
 
 // withClauseNode wraps a WITH clause, which may be nil.
