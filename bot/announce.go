@@ -9,14 +9,14 @@ import (
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/state/storage"
 )
 
 // MessagesFor returns the messages that a transition causes, apart from the card, which changes with every transition. It is pure: the
 // state database stores the messages in the transaction of the transition, and deliver.go sends them. A message's key names the transition,
 // so that dbbot sends it only once.
-func (b *Bot) MessagesFor(m approval.Transition) []statedb.Message {
+func (b *Bot) MessagesFor(m approval.Transition) []storage.Message {
 	a := transitionMessages{bot: b, transition: m}
 	switch m.Event {
 	case approval.EventRequested:
@@ -53,13 +53,13 @@ func (b *Bot) MessagesFor(m approval.Transition) []statedb.Message {
 type transitionMessages struct {
 	bot        *Bot
 	transition approval.Transition
-	messages   []statedb.Message
+	messages   []storage.Message
 }
 
 // addMessage adds a message about the request. keySuffix distinguishes the messages of one transition.
-func (t *transitionMessages) addMessage(keySuffix string, kind statedb.MessageKind, recipient string, body MessageBody) {
+func (t *transitionMessages) addMessage(keySuffix string, kind storage.MessageKind, recipient string, body MessageBody) {
 	r := t.transition.After
-	t.messages = append(t.messages, statedb.Message{
+	t.messages = append(t.messages, storage.Message{
 		Key:       fmt.Sprintf("%d-%d-%s", r.ID, r.Version, keySuffix),
 		RequestID: r.ID, Kind: kind, Recipient: recipient, Body: body.Encode(),
 	})
@@ -70,7 +70,7 @@ func (t *transitionMessages) addMessageToRequesterUnlessActor() {
 	if t.transition.Actor == r.Requester || r.Requester.IsDbbot() {
 		return
 	}
-	t.addMessage("requester", statedb.DirectMessage, r.Requester.User, MessageBody{View: requests.NoticeView(r)})
+	t.addMessage("requester", storage.DirectMessage, r.Requester.User, MessageBody{View: requests.NoticeView(r)})
 }
 
 // addBreakGlassMessagesToApprovers tells everybody who could have approved that one person broke the glass and decided alone.
@@ -83,7 +83,7 @@ func (t *transitionMessages) addBreakGlassMessagesToApprovers() {
 		for _, recipient := range slices.Concat(group.Users, group.Usergroups) {
 			if !slices.Contains(notified, recipient) {
 				notified = append(notified, recipient)
-				t.addMessage("lead-"+recipient, statedb.DirectMessage, recipient, MessageBody{View: view})
+				t.addMessage("lead-"+recipient, storage.DirectMessage, recipient, MessageBody{View: view})
 			}
 		}
 	}
@@ -108,7 +108,7 @@ func (t *transitionMessages) addThreadReply(keySuffix, title string, reply reque
 		fileName := fmt.Sprintf("%s-%d.txt", strings.ToLower(title), r.ID)
 		body.File = &TextFile{Name: fileName, Title: title + " of " + r.ID.String(), Text: reply.FileText}
 	}
-	t.addMessage(keySuffix, statedb.ReplyMessage, r.Conversation.Channel, body)
+	t.addMessage(keySuffix, storage.ReplyMessage, r.Conversation.Channel, body)
 }
 
 // approversMessageSuffix ends the key of the reply that asks for approvals.
@@ -124,14 +124,14 @@ func (t *transitionMessages) addCallForApprovers() {
 	lead := answer.Textf("%v requests %s for %v. Please decide on the card.",
 		command.RequesterText(r), answer.InCurlyQuotes(requests.PlanTitle(r)), requests.DescribeTarget(r.Target))
 	body := MessageBody{View: answer.View{Lead: lead}, MentionedGroups: r.RequiredApprovals.Groups}
-	t.addMessage(approversMessageSuffix, statedb.ReplyMessage, r.Conversation.Channel, body)
+	t.addMessage(approversMessageSuffix, storage.ReplyMessage, r.Conversation.Channel, body)
 }
 
 // addReminder mentions the approvers shortly before the request expires.
 func (t *transitionMessages) addReminder() {
 	r := t.transition.After
 	view := requests.ReminderView(r)
-	t.addMessage("reminder", statedb.ReplyMessage, r.Conversation.Channel, MessageBody{View: view, MentionedGroups: r.RequiredApprovals.Groups})
+	t.addMessage("reminder", storage.ReplyMessage, r.Conversation.Channel, MessageBody{View: view, MentionedGroups: r.RequiredApprovals.Groups})
 }
 
 // addNoticeToDatabaseChannel tells the database's channel the new state if the request was made in another channel.
@@ -141,7 +141,7 @@ func (t *transitionMessages) addNoticeToDatabaseChannel() {
 	if channel == "" || channel == r.Conversation.Channel || r.Requester.IsDbbot() {
 		return
 	}
-	t.addMessage("notice", statedb.NoticeMessage, channel, MessageBody{View: requests.NoticeView(r)})
+	t.addMessage("notice", storage.NoticeMessage, channel, MessageBody{View: requests.NoticeView(r)})
 }
 
 // addNoticeOfFailedDbbotRequest tells the database's channel that a request of dbbot itself failed, unless it has a card
@@ -154,9 +154,9 @@ func (t *transitionMessages) addNoticeOfFailedDbbotRequest() {
 	case !r.Requester.IsDbbot() || !endedBadly(r) || defaultChannel == "" && channel == "":
 	case backups.IsRetriedFailure(r) && channel == "": // nobody must act yet
 	case channel == "": // the database is private, and others read the default channel
-		t.addMessage("failed", statedb.NoticeMessage, defaultChannel, MessageBody{View: requests.PublicNoticeView(r)})
+		t.addMessage("failed", storage.NoticeMessage, defaultChannel, MessageBody{View: requests.PublicNoticeView(r)})
 	case r.Conversation.Channel == "":
-		card := statedb.Message{Key: "card " + r.ID.String(), RequestID: r.ID, Kind: statedb.CardMessage, Recipient: channel}
+		card := storage.Message{Key: "card " + r.ID.String(), RequestID: r.ID, Kind: storage.CardMessage, Recipient: channel}
 		t.messages = append(t.messages, card)
 	}
 }

@@ -26,23 +26,23 @@
 //	bot/slack/receiver.go             receives the click and has it stored before the ack
 //	bot/bot.go, bot/interaction.go    choose the handler and set the time limit
 //	bot/decide.go, bot/people.go      find out what the button does and who pressed it
-//	ops/statedb/update_request.go     stores the request, audit entry, messages and work in one transaction
-//	ops/approval/votes.go             decides whether the vote counts
-//	ops/approval/transitions.go       approves the request when it has enough votes; has all later states, too
-//	ops/statedb/messages.go           marks the card as outdated
-//	ops/job/tasks.go                  tells every instance about the work; one instance starts it
-//	ops/job/run_request.go            claims the request, so that it runs once: check, start, run, finish
+//	ops/state/storage/update_request.go     stores the request, audit entry, messages and work in one transaction
+//	ops/rules/approval/votes.go             decides whether the vote counts
+//	ops/rules/approval/transitions.go       approves the request when it has enough votes; has all later states, too
+//	ops/state/storage/messages.go           marks the card as outdated
+//	ops/state/job/tasks.go                  tells every instance about the work; one instance starts it
+//	ops/state/job/run_request.go            claims the request, so that it runs once: check, start, run, finish
 //	bot/run.go                        checks everything again, then runs the command
 //	commands/migrations/run.go        runs the command with the approved files
-//	ops/migrator/service.go           connects to the approved server and takes the locks
-//	ops/migrate/apply/apply.go        applies the files one after the other
-//	ops/migrate/apply/transaction.go  applies one file and adds its row to the migration history
+//	ops/migrations/runner/service.go           connects to the approved server and takes the locks
+//	ops/migrations/apply/apply.go        applies the files one after the other
+//	ops/migrations/apply/transaction.go  applies one file and adds its row to the migration history
 //	bot/announce.go                   builds the messages about the result, and the card
 //	bot/deliver.go                    posts a message or updates it
 //	bot/slack/messenger.go            calls Slack's API
 //	bot/blockkit/message.go           converts the message to Slack's blocks
 //
-// Before the card, commands/migrations/plan.go asks ops/review what the files will do.
+// Before the card, commands/migrations/plan.go asks ops/migrations/review what the files will do.
 //
 // Below this package, chat has the types of messages and forms, blockkit converts messages, slack connects to Slack,
 // agent serves coding agents, and clock starts work on a schedule. workspace is a local Slack for tests and demos.
@@ -62,9 +62,9 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/policy"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/policy"
+	"github.com/dbbot/dbbot/ops/state/storage"
 
 	"golang.org/x/sync/singleflight"
 )
@@ -344,9 +344,9 @@ func (i *interaction) storeInvocation(in Invocation) (afterAck func(context.Cont
 // maxStoredTextLength is in characters; Slack sends no more.
 const maxStoredTextLength = 8000
 
-func newStoredInvocation(in Invocation) statedb.Invocation {
+func newStoredInvocation(in Invocation) storage.Invocation {
 	text := cmp.Or(in.Text, command.FormatCall(in.Call))
-	return statedb.Invocation{
+	return storage.Invocation{
 		IdempotencyKey: in.IdempotencyKey, Who: in.Who, Text: ops.Redact(ops.Printable(text, maxStoredTextLength)),
 		Channel: in.Location.Channel, Thread: in.Location.Thread, ReceivedAt: in.ReceivedAt,
 	}

@@ -8,9 +8,9 @@ import (
 	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/requests"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/hostvar"
-	"github.com/dbbot/dbbot/ops/policy"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/policy"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 // withCurrentBreakGlass returns the request with what the policy says now about Break glass. Teams turn it on because a

@@ -9,8 +9,8 @@ import (
 	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/state/storage"
 )
 
 // Approvers must know if the code of a migration cannot go live. The card says so, and an approval counts only if the
@@ -24,8 +24,8 @@ type BuildReader interface {
 
 // CardStore is the part of the Outbox that adds later facts to a card.
 type CardStore interface {
-	FindCard(ctx context.Context, id approval.RequestID) (statedb.Message, error)
-	SupplementCard(ctx context.Context, card statedb.Message, body []byte, replies ...statedb.Message) error
+	FindCard(ctx context.Context, id approval.RequestID) (storage.Message, error)
+	SupplementCard(ctx context.Context, card storage.Message, body []byte, replies ...storage.Message) error
 }
 
 const (

@@ -12,12 +12,12 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/state/storage"
 )
 
 // buildRequestCard builds the card of a request: its one message, which dbbot updates at every transition.
-func (b *Bot) buildRequestCard(ctx context.Context, m statedb.Message, r approval.Request) chat.Post {
+func (b *Bot) buildRequestCard(ctx context.Context, m storage.Message, r approval.Request) chat.Post {
 	r = b.withCurrentBreakGlass(r)
 	facts := ParseCardSupplement(m.Body).cardFacts(r)
 	if r.State == approval.Pending {

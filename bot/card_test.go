@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/state/storage"
 )
 
 func TestApproveIsRedOnlyForDangerousChange(t *testing.T) {
@@ -14,7 +14,7 @@ func TestApproveIsRedOnlyForDangerousChange(t *testing.T) {
 		w.requestChangeAs("U0ANA", line)
 		r := w.requireFirstRequest(t, approval.Pending)
 
-		card := w.buildRequestCard(t.Context(), statedb.Message{Recipient: r.Conversation.Channel}, r)
+		card := w.buildRequestCard(t.Context(), storage.Message{Recipient: r.Conversation.Channel}, r)
 		if got := card.View.Buttons[0]; got.Name != answer.Approve || got.Style != want {
 			t.Errorf("%s: first button = %s, %q, want Approve, %q", line, got.Name, got.Style, want)
 		}

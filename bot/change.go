@@ -14,11 +14,11 @@ import (
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/hostvar"
-	"github.com/dbbot/dbbot/ops/policy"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/audit"
+	"github.com/dbbot/dbbot/ops/rules/policy"
+	"github.com/dbbot/dbbot/ops/state/storage"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 // requestChange turns a stored command into a request. It replies in private only if there is something that the request's card does not
@@ -136,7 +136,7 @@ func (c *changeRequest) describeExistingRequest() (view answer.View) {
 	id := c.request.ID.String()
 	request := answer.Span{Text: id}
 	// Wait until the card is up to date, because it may be posted anew, with another link.
-	isUpToDate := func(card statedb.Message) bool { return card.SentVersion >= card.WantedVersion }
+	isUpToDate := func(card storage.Message) bool { return card.SentVersion >= card.WantedVersion }
 	card, err := waitForCard(c.ctx, c.stateDB, c.request.ID, isUpToDate)
 	if err == nil && card.Link != "" {
 		request = answer.Span{Kind: answer.Link, Text: id, URL: card.Link}
@@ -360,8 +360,8 @@ func (c *changeRequest) markCommandHandled() {
 func (c *changeRequest) sendAnswerByOutbox(response answer.View) {
 	in := newStoredInvocation(c.invocation)
 	response.Notes = append(response.Notes, answer.Text{{Text: "Answer to: "}, {Kind: answer.Literal, Text: in.Text}})
-	message := statedb.Message{
-		Key: "answer " + in.IdempotencyKey, Kind: statedb.DirectMessage, Recipient: in.Who.User, Body: MessageBody{View: response}.Encode(),
+	message := storage.Message{
+		Key: "answer " + in.IdempotencyKey, Kind: storage.DirectMessage, Recipient: in.Who.User, Body: MessageBody{View: response}.Encode(),
 	}
 	entry := audit.Entry{
 		Team: in.Who.Team, User: in.Who.User, Event: audit.MessageUndeliverable, Command: c.call.Path, Channel: in.Channel,

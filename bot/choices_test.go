@@ -11,8 +11,8 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/state/storage"
 )
 
 // newEndedRequestFixture returns Ana's request after a run that ended in the given state, with an outcome that offers a choice.
@@ -49,7 +49,7 @@ func TestRetryAndChoiceButtonsOfEndedRequestCreateNewRequests(t *testing.T) {
 	for _, state := range []approval.State{approval.Failed, approval.Interrupted, approval.Cancelled, approval.Succeeded} {
 		w := newEndedRequestFixture(t, state)
 		r, _ := w.state.FindRequest(t.Context(), 1)
-		card := w.buildRequestCard(t.Context(), statedb.Message{Recipient: r.Conversation.Channel, ButtonToken: "TOKEN"}, r)
+		card := w.buildRequestCard(t.Context(), storage.Message{Recipient: r.Conversation.Channel, ButtonToken: "TOKEN"}, r)
 		retry := state != approval.Succeeded // no person has cancelled the run
 		if got := card.View.Buttons; (got[0].Name == answer.Retry) != retry || got[len(got)-2].Name != "Show status" {
 			t.Errorf("%s: buttons = %+v, want Show status before Show plan, and Retry first = %t", state, card.View.Buttons, retry)

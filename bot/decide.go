@@ -13,9 +13,9 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/policy"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/audit"
+	"github.com/dbbot/dbbot/ops/rules/policy"
 )
 
 type decisionButton struct {
@@ -30,7 +30,7 @@ var decisionButtons = []decisionButton{
 	{
 		name: answer.Approve, action: "approve", buildForm: approveFormIfNeeded,
 		apply: func(q approval.Request, v approval.Voter, input string, now time.Time) (approval.Transition, error) {
-			transition, err := q.Approve(v, now) // ops/approval/votes.go
+			transition, err := q.Approve(v, now) // ops/rules/approval/votes.go
 			if err == nil && needsTypedName(q) && !strings.EqualFold(strings.TrimSpace(input), q.Target.Database) {
 				return approval.Transition{}, &approval.Refusal{Action: "approve", Code: "wrong name", UserError: &ops.Error{
 					Message: "Not approved yet.", Hint: "Type: " + q.Target.Database,
@@ -198,7 +198,7 @@ func (i *interaction) decideRequest(press approval.ButtonPress, d decisionButton
 		return transition, err
 	}
 	handlePress := func() error {
-		_, err := i.stateDB.HandleRequestButton(i.ctx, press, decideAsVoter) // ops/statedb/update_request.go
+		_, err := i.stateDB.HandleRequestButton(i.ctx, press, decideAsVoter) // ops/state/storage/update_request.go
 		return err
 	}
 	err := people.decideWithRosters(i.ctx, handlePress)

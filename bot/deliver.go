@@ -13,22 +13,22 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/state/storage"
+	"github.com/dbbot/dbbot/ops/status/alarm"
 )
 
-// Outbox stores the messages to send, and where they were posted. ops/statedb documents the methods.
+// Outbox stores the messages to send, and where they were posted. ops/state/storage documents the methods.
 type Outbox interface {
-	LeaseMessage(ctx context.Context, message int64, lease time.Duration) (m statedb.Message, r approval.Request, ok bool, err error)
-	RecordDelivery(ctx context.Context, m statedb.Message, sentVersion int64) (sendAgain bool, err error)
-	PostponeMessage(ctx context.Context, m statedb.Message, reason string) error
-	GiveUpMessage(ctx context.Context, m statedb.Message, reason string) error
-	RedirectMessage(ctx context.Context, m statedb.Message, recipient string) error
-	FindCard(ctx context.Context, id approval.RequestID) (statedb.Message, error)
-	FindMessage(ctx context.Context, key string) (statedb.Message, error)
-	SupplementCard(ctx context.Context, card statedb.Message, body []byte, replies ...statedb.Message) error
-	UpdateAlarms(ctx context.Context, update func(alarm.State, time.Time) statedb.AlarmUpdate) error
+	LeaseMessage(ctx context.Context, message int64, lease time.Duration) (m storage.Message, r approval.Request, ok bool, err error)
+	RecordDelivery(ctx context.Context, m storage.Message, sentVersion int64) (sendAgain bool, err error)
+	PostponeMessage(ctx context.Context, m storage.Message, reason string) error
+	GiveUpMessage(ctx context.Context, m storage.Message, reason string) error
+	RedirectMessage(ctx context.Context, m storage.Message, recipient string) error
+	FindCard(ctx context.Context, id approval.RequestID) (storage.Message, error)
+	FindMessage(ctx context.Context, key string) (storage.Message, error)
+	SupplementCard(ctx context.Context, card storage.Message, body []byte, replies ...storage.Message) error
+	UpdateAlarms(ctx context.Context, update func(alarm.State, time.Time) storage.AlarmUpdate) error
 }
 
 // Limits of one delivery. The lease is longer than everything that an instance does while it has the lease. So when another instance gets the
@@ -74,20 +74,20 @@ func (b *Bot) DeliverMessage(ctx context.Context, messageID int64) (retryAfter t
 type delivery struct {
 	bot     *Bot
 	outbox  Outbox
-	message statedb.Message
+	message storage.Message
 	request approval.Request
 	now     time.Time
 
 	lastShown *approval.Request // the request as the previous loop of DeliverMessage showed it; nil in the first loop
-	card      statedb.Message   // the card of the message's request; zero if the message itself is a card
+	card      storage.Message   // the card of the message's request; zero if the message itself is a card
 }
 
 // readRequestAndCard reads the request and its card, for every message but the card itself: LeaseMessage returns the request only with
 // cards. A message without a request has neither, but a reply without a request has the message to which it replies as its card.
 func (d *delivery) readRequestAndCard(ctx context.Context, state StateDB) (err error) {
-	isReply := d.message.Kind == statedb.ReplyMessage
+	isReply := d.message.Kind == storage.ReplyMessage
 	switch {
-	case d.message.Kind == statedb.CardMessage, d.message.RequestID == 0 && !isReply:
+	case d.message.Kind == storage.CardMessage, d.message.RequestID == 0 && !isReply:
 		return nil
 	case d.message.RequestID == 0:
 		d.card, err = state.FindMessage(ctx, d.message.Thread)
@@ -97,7 +97,7 @@ func (d *delivery) readRequestAndCard(ctx context.Context, state StateDB) (err e
 			return err
 		}
 		mustWaitForCard := isReply && d.message.Attempts == 0
-		d.card, err = waitForCard(ctx, state, d.message.RequestID, func(card statedb.Message) bool {
+		d.card, err = waitForCard(ctx, state, d.message.RequestID, func(card storage.Message) bool {
 			return card.Timestamp != "" || !mustWaitForCard
 		})
 	}
@@ -109,8 +109,8 @@ func (d *delivery) readRequestAndCard(ctx context.Context, state StateDB) (err e
 
 // waitForCard reads a request's card until isReady returns true, for at most two seconds. After that, it returns the card as it is.
 func waitForCard(
-	ctx context.Context, outbox Outbox, id approval.RequestID, isReady func(statedb.Message) bool,
-) (card statedb.Message, err error) {
+	ctx context.Context, outbox Outbox, id approval.RequestID, isReady func(storage.Message) bool,
+) (card storage.Message, err error) {
 	for range maxCardReads {
 		card, err = outbox.FindCard(ctx, id)
 		if err != nil || isReady(card) || !ops.Sleep(ctx, cardReadInterval) {
@@ -165,10 +165,10 @@ var (
 
 // postOrUpdate posts the message, or updates it if it was posted before. It sets the message's location in d.message.
 func (d *delivery) postOrUpdate(ctx context.Context) error {
-	if d.message.Kind == statedb.DirectMessage && strings.HasPrefix(d.message.Recipient, "S") {
+	if d.message.Kind == storage.DirectMessage && strings.HasPrefix(d.message.Recipient, "S") {
 		return d.sendToUserGroupMembers(ctx)
 	}
-	if d.message.Kind == statedb.DirectMessage && d.message.RequestID != 0 && isPersonID(d.message.Recipient) {
+	if d.message.Kind == storage.DirectMessage && d.message.RequestID != 0 && isPersonID(d.message.Recipient) {
 		if err := d.checkRecipient(ctx, d.message.Recipient); err != nil {
 			return err
 		}
@@ -194,7 +194,7 @@ func (d *delivery) postOrUpdate(ctx context.Context) error {
 // isCoveredByCard reports whether a notice can be left out because the request's card is in the same channel.
 func (d *delivery) isCoveredByCard() bool {
 	isPostedInChannel := d.card.Timestamp != "" && d.card.Channel == d.message.Recipient
-	return d.message.Kind == statedb.NoticeMessage && isPostedInChannel && !d.request.Requester.IsDbbot()
+	return d.message.Kind == storage.NoticeMessage && isPostedInChannel && !d.request.Requester.IsDbbot()
 }
 
 func (d *delivery) postOrUpdateEarlierPost(
@@ -279,7 +279,7 @@ func (d *delivery) attachFileOrAddHint(
 // postCardLinkInDirectMessage tells the requester where the card is if it is not in the channel where they asked. This message is not retried: the
 // requester also gets the decision and the result.
 func (d *delivery) postCardLinkInDirectMessage(ctx context.Context) {
-	if d.message.Kind != statedb.CardMessage || d.request.Requester.IsDbbot() {
+	if d.message.Kind != storage.CardMessage || d.request.Requester.IsDbbot() {
 		return
 	}
 	if d.message.Recipient == d.request.Conversation.Channel || isPersonID(d.message.Recipient) {
@@ -305,14 +305,14 @@ func (d *delivery) chooseDestination(ctx context.Context) (to chat.Destination, 
 		return chat.Destination{}, nil // posted already: postOrUpdate updates it
 	case isPersonID(d.message.Recipient):
 		return chat.Destination{Channel: d.message.Recipient}, nil
-	case d.message.Kind == statedb.ReplyMessage:
+	case d.message.Kind == storage.ReplyMessage:
 		to, err = d.threadDestination()
 		if err != nil {
 			return to, err
 		}
 	default:
 		to.Channel = d.message.Recipient
-		if d.message.Kind == statedb.CardMessage && d.message.Recipient == d.request.Conversation.Channel {
+		if d.message.Kind == storage.CardMessage && d.message.Recipient == d.request.Conversation.Channel {
 			to.Thread = d.request.Conversation.Thread
 		}
 	}
@@ -354,7 +354,7 @@ func (d *delivery) isAboutOffer() bool {
 
 // buildPost builds a card from the current state of its request. The content of every other message was fixed when it was queued.
 func (d *delivery) buildPost(ctx context.Context) (chat.Post, *TextFile, error) {
-	if d.message.Kind == statedb.CardMessage {
+	if d.message.Kind == storage.CardMessage {
 		return d.hideApproveWithoutPlan(ctx, d.bot.buildRequestCard(ctx, d.message, d.request)), nil, nil
 	}
 	var body MessageBody
@@ -376,7 +376,7 @@ func (d *delivery) buildPost(ctx context.Context) (chat.Post, *TextFile, error) 
 	if len(body.MentionedGroups) > 0 && d.request.State == approval.Pending {
 		view.Lead = answer.JoinTexts(" ", view.Lead, d.bot.describeDeactivatedApprovers(ctx, d.request))
 	}
-	isInCardThread := d.message.Kind == statedb.ReplyMessage && !isPersonID(d.message.Recipient)
+	isInCardThread := d.message.Kind == storage.ReplyMessage && !isPersonID(d.message.Recipient)
 	if d.card.Link != "" && !isInCardThread {
 		view.Notes = append(slices.Clone(view.Notes), cardLink(d.card))
 	}
@@ -387,7 +387,7 @@ func (d *delivery) buildPost(ctx context.Context) (chat.Post, *TextFile, error) 
 }
 
 // cardLink returns nil if Slack gave no permalink.
-func cardLink(card statedb.Message) answer.Text {
+func cardLink(card storage.Message) answer.Text {
 	if card.Link == "" {
 		return nil
 	}

@@ -9,11 +9,11 @@ import (
 
 	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/state/storage"
 )
 
-func (f *fakeOutbox) FindMessage(ctx context.Context, key string) (statedb.Message, error) {
+func (f *fakeOutbox) FindMessage(ctx context.Context, key string) (storage.Message, error) {
 	for _, m := range f.messages {
 		if m.Key == key {
 			return m.Message, nil
@@ -22,7 +22,7 @@ func (f *fakeOutbox) FindMessage(ctx context.Context, key string) (statedb.Messa
 	return f.fakeStateDB.FindMessage(ctx, key)
 }
 
-func (f *fakeOutbox) SupplementCard(_ context.Context, card statedb.Message, body []byte, _ ...statedb.Message) error {
+func (f *fakeOutbox) SupplementCard(_ context.Context, card storage.Message, body []byte, _ ...storage.Message) error {
 	stored := f.findLeased(card)
 	stored.Body = body
 	stored.WantedVersion++

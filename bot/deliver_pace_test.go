@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/bot/chat"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/state/storage"
 )
 
 // During a run, dbbot updates the card at most every two seconds. It shows a new state at once.
@@ -137,7 +137,7 @@ func TestMissingSlackPermissionDelaysOnlyTheAffectedMessage(t *testing.T) {
 func TestNoNoticeRepeatsTheCardOrAPersonsOwnAction(t *testing.T) {
 	notices := func(p *deliveryFixture) (n int) {
 		for _, m := range p.outbox.messages {
-			if m.Kind == statedb.NoticeMessage {
+			if m.Kind == storage.NoticeMessage {
 				n++
 			}
 		}

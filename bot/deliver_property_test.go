@@ -16,8 +16,8 @@ import (
 	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/requests"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/state/storage"
 )
 
 // scenarioSteps are events in the life of a request and around it, in any order. Events that the current state does not allow have no effect.
@@ -188,7 +188,7 @@ func TestCardShowsFinalStateWithoutDuplicatesDespiteRandomFailures(t *testing.T)
 				}
 			}
 			for _, m := range p.outbox.messages {
-				if isPosted := count[m.Key] == 1 || m.Kind == statedb.NoticeMessage && m.Timestamp == p.outbox.findCardMessage(id).Timestamp; !isPosted {
+				if isPosted := count[m.Key] == 1 || m.Kind == storage.NoticeMessage && m.Timestamp == p.outbox.findCardMessage(id).Timestamp; !isPosted {
 					t.Fatalf("%s %s was posted %d times, want once", m.Kind, m.Key, count[m.Key])
 				}
 			}

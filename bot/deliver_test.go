@@ -11,9 +11,9 @@ import (
 	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/policy"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/policy"
+	"github.com/dbbot/dbbot/ops/state/storage"
 )
 
 // runDeliveryTest runs a test in a synctest bubble, where waiting takes no time.
@@ -227,14 +227,14 @@ func TestMessageIsRedirectedIfItsChannelIsUnusable(t *testing.T) {
 	})
 	runDeliveryTest(t, "an alarm goes to the default channel", func(t *testing.T, p *deliveryFixture) {
 		p.workspace.errorFor = gone("C0ORDERS")
-		p.outbox.addMessage(statedb.Message{Key: "incident 1", Kind: statedb.NoticeMessage, Recipient: "C0ORDERS", Body: MessageBody{View: answer.View{Lead: answer.PlainText("It is down.")}, IntendedChannel: "C0ORDERS"}.Encode()})
+		p.outbox.addMessage(storage.Message{Key: "incident 1", Kind: storage.NoticeMessage, Recipient: "C0ORDERS", Body: MessageBody{View: answer.View{Lead: answer.PlainText("It is down.")}, IntendedChannel: "C0ORDERS"}.Encode()})
 		p.deliverAll(t)
 		expectEqual(t, "in dbbot's own channel", p.workspace.formatChannel(p.configuredChannel("")), "It is down. / dbbot cannot post this in #C0ORDERS. Invite it there: /invite @dbbot")
 	})
 	runDeliveryTest(t, "without the details of a private database", func(t *testing.T, p *deliveryFixture) {
 		p.workspace.errorFor = gone("C0ORDERS")
 		body := MessageBody{View: answer.View{Lead: answer.PlainText("A salary.")}, PublicView: &answer.View{Lead: answer.PlainText("A problem.")}, IntendedChannel: "C0ORDERS"}
-		p.outbox.addMessage(statedb.Message{Key: "incident 1", Kind: statedb.NoticeMessage, Recipient: "C0ORDERS", Body: body.Encode()})
+		p.outbox.addMessage(storage.Message{Key: "incident 1", Kind: storage.NoticeMessage, Recipient: "C0ORDERS", Body: body.Encode()})
 		p.deliverAll(t)
 		expectEqual(t, "in dbbot's own channel", p.workspace.formatChannel(p.configuredChannel("")), "A problem. / dbbot cannot post this in #C0ORDERS. Invite it there: /invite @dbbot")
 	})
@@ -366,7 +366,7 @@ func TestOutboxDeliveryAbandonsInvalidBodyAndReturnsStateDatabaseErrors(t *testi
 	runDeliveryTest(t, "an invalid body", func(t *testing.T, p *deliveryFixture) {
 		p.newRequest(t)
 		p.outbox.queueNewMessages()
-		p.outbox.addMessage(statedb.Message{Key: "broken", RequestID: 1, Kind: statedb.DirectMessage, Recipient: "U0ANA", Body: []byte("{")})
+		p.outbox.addMessage(storage.Message{Key: "broken", RequestID: 1, Kind: storage.DirectMessage, Recipient: "U0ANA", Body: []byte("{")})
 		p.deliverAll(t)
 		expectEqual(t, "given up", strings.Join(p.outbox.abandoned, "\n"), "direct to U0ANA: "+errInvalidBody.Error())
 	})

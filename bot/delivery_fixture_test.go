@@ -10,8 +10,8 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/state/storage"
 	"github.com/dbbot/dbbot/ops/testkit/approvaltest"
 )
 
@@ -20,7 +20,7 @@ var ana, lee, mia = ops.PersonID{Team: testTeam, User: "U0ANA"}, ops.PersonID{Te
 // fakeOutbox is a fakeStateDB with an outbox like that of the state database.
 type fakeOutbox struct {
 	*fakeStateDB
-	messagesFor       func(approval.Transition) []statedb.Message
+	messagesFor       func(approval.Transition) []storage.Message
 	queuedTransitions int // number of transitions whose messages are queued
 	messages          []*queuedMessage
 	abandoned         []string                // messages that were given up, with the reason
@@ -28,7 +28,7 @@ type fakeOutbox struct {
 }
 
 type queuedMessage struct {
-	statedb.Message
+	storage.Message
 	leasedUntil  time.Time
 	postAttempts int
 }
@@ -39,7 +39,7 @@ func (f *fakeOutbox) queueNewMessages() {
 	for _, transition := range transitions[f.queuedTransitions:] {
 		r := transition.After
 		if transition.Before.ID == 0 {
-			f.addMessage(statedb.Message{Key: "card " + r.ID.String(), RequestID: r.ID, Kind: statedb.CardMessage, Recipient: r.Conversation.Channel, Thread: r.Conversation.Thread, ButtonToken: newToken()})
+			f.addMessage(storage.Message{Key: "card " + r.ID.String(), RequestID: r.ID, Kind: storage.CardMessage, Recipient: r.Conversation.Channel, Thread: r.Conversation.Thread, ButtonToken: newToken()})
 		} else {
 			f.findCardMessage(r.ID).WantedVersion++
 		}
@@ -50,14 +50,14 @@ func (f *fakeOutbox) queueNewMessages() {
 	f.queuedTransitions = len(transitions)
 }
 
-func (f *fakeOutbox) addMessage(m statedb.Message) {
+func (f *fakeOutbox) addMessage(m storage.Message) {
 	m.ID, m.WantedVersion, m.CreatedAt = int64(len(f.messages)+1), 1, f.Now()
 	f.messages = append(f.messages, &queuedMessage{Message: m})
 }
 
 func (f *fakeOutbox) findCardMessage(id approval.RequestID) *queuedMessage {
 	for _, m := range f.messages {
-		if m.Kind == statedb.CardMessage && m.RequestID == id {
+		if m.Kind == storage.CardMessage && m.RequestID == id {
 			return m
 		}
 	}
@@ -71,11 +71,11 @@ func (f *fakeOutbox) injectedError(call string) error {
 	return f.errorFor(call)
 }
 
-func (f *fakeOutbox) LeaseMessage(ctx context.Context, message int64, lease time.Duration) (statedb.Message, approval.Request, bool, error) {
+func (f *fakeOutbox) LeaseMessage(ctx context.Context, message int64, lease time.Duration) (storage.Message, approval.Request, bool, error) {
 	f.queueNewMessages()
 	m := f.messages[message-1]
 	if err := f.injectedError("lease"); err != nil || m.IsGivenUp || m.SentVersion >= m.WantedVersion || f.Now().Before(m.leasedUntil) {
-		return statedb.Message{}, approval.Request{}, false, err
+		return storage.Message{}, approval.Request{}, false, err
 	}
 	m.leasedUntil, m.LeaseNumber, m.MayBePosted, m.SinceSent = f.Now().Add(lease), m.LeaseNumber+1, m.Timestamp == "" && m.postAttempts > 0, 0
 	if m.Timestamp == "" {
@@ -85,14 +85,14 @@ func (f *fakeOutbox) LeaseMessage(ctx context.Context, message int64, lease time
 		m.SinceSent = f.Now().Sub(m.SentAt)
 	}
 	r := approval.Request{}
-	if m.Kind == statedb.CardMessage {
+	if m.Kind == storage.CardMessage {
 		r, _ = f.FindRequest(ctx, m.RequestID)
 	}
 	return m.Message, r, true, nil
 }
 
 // findLeased returns the stored message if m has its last lease.
-func (f *fakeOutbox) findLeased(m statedb.Message) *queuedMessage {
+func (f *fakeOutbox) findLeased(m storage.Message) *queuedMessage {
 	stored := f.messages[m.ID-1]
 	if stored.LeaseNumber != m.LeaseNumber {
 		return &queuedMessage{}
@@ -100,7 +100,7 @@ func (f *fakeOutbox) findLeased(m statedb.Message) *queuedMessage {
 	return stored
 }
 
-func (f *fakeOutbox) RecordDelivery(_ context.Context, m statedb.Message, shown int64) (bool, error) {
+func (f *fakeOutbox) RecordDelivery(_ context.Context, m storage.Message, shown int64) (bool, error) {
 	f.queueNewMessages()
 	if err := f.injectedError("placed"); err != nil {
 		return false, err
@@ -112,7 +112,7 @@ func (f *fakeOutbox) RecordDelivery(_ context.Context, m statedb.Message, shown 
 	return stored.SentVersion < stored.WantedVersion, nil
 }
 
-func (f *fakeOutbox) PostponeMessage(_ context.Context, m statedb.Message, why string) error {
+func (f *fakeOutbox) PostponeMessage(_ context.Context, m storage.Message, why string) error {
 	stored := f.findLeased(m)
 	stored.leasedUntil, stored.postAttempts = time.Time{}, 0
 	if m.MayBePosted {
@@ -124,23 +124,23 @@ func (f *fakeOutbox) PostponeMessage(_ context.Context, m statedb.Message, why s
 	return f.injectedError("postpone")
 }
 
-func (f *fakeOutbox) GiveUpMessage(_ context.Context, m statedb.Message, why string) error {
+func (f *fakeOutbox) GiveUpMessage(_ context.Context, m storage.Message, why string) error {
 	f.findLeased(m).IsGivenUp = true
 	f.abandoned = append(f.abandoned, string(m.Kind)+" to "+m.Recipient+": "+why)
 	return f.injectedError("unsayable")
 }
 
-func (f *fakeOutbox) RedirectMessage(_ context.Context, m statedb.Message, to string) error {
+func (f *fakeOutbox) RedirectMessage(_ context.Context, m storage.Message, to string) error {
 	stored := f.findLeased(m)
 	stored.Recipient, stored.Thread, stored.Channel, stored.Timestamp, stored.Link, stored.SentVersion, stored.postAttempts, stored.Attempts, stored.leasedUntil = to, "", "", "", "", 0, 0, 0, time.Time{}
 	return f.injectedError("redirect")
 }
 
-func (f *fakeOutbox) FindCard(_ context.Context, id approval.RequestID) (statedb.Message, error) {
+func (f *fakeOutbox) FindCard(_ context.Context, id approval.RequestID) (storage.Message, error) {
 	if card := f.findCardMessage(id); card != nil {
 		return card.Message, f.injectedError("card")
 	}
-	return statedb.Message{}, approval.ErrNotFound
+	return storage.Message{}, approval.ErrNotFound
 }
 
 // failureReporter is a *testing.T or a *rapid.T.

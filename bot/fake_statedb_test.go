@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/statedb"
-	"github.com/dbbot/dbbot/ops/task"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/audit"
+	"github.com/dbbot/dbbot/ops/rules/task"
+	"github.com/dbbot/dbbot/ops/state/storage"
+	"github.com/dbbot/dbbot/ops/status/alarm"
 	"github.com/dbbot/dbbot/ops/testkit/approvaltest"
 )
 
@@ -23,11 +23,11 @@ type fakeStateDB struct {
 	HomeStore
 	task.Store   // nil unless a test sets it
 	mu           sync.Mutex
-	inbox        map[string]statedb.Invocation
+	inbox        map[string]storage.Invocation
 	outcomes     map[string]string
-	notices      []statedb.Message
+	notices      []storage.Message
 	auditEntries []audit.Entry
-	cards        map[approval.RequestID]statedb.Message
+	cards        map[approval.RequestID]storage.Message
 	alarms       alarm.State
 	callErr      error // error of every call
 	openErr      error // error of Options.StateDB
@@ -36,8 +36,8 @@ type fakeStateDB struct {
 
 func newFakeStateDB() *fakeStateDB {
 	return &fakeStateDB{
-		MemoryStore: approvaltest.NewMemoryStore(time.Now), inbox: map[string]statedb.Invocation{}, outcomes: map[string]string{},
-		cards: map[approval.RequestID]statedb.Message{},
+		MemoryStore: approvaltest.NewMemoryStore(time.Now), inbox: map[string]storage.Invocation{}, outcomes: map[string]string{},
+		cards: map[approval.RequestID]storage.Message{},
 	}
 }
 
@@ -73,7 +73,7 @@ func (f *fakeStateDB) CreateRequest(ctx context.Context, ask func(time.Time) (ap
 func (f *fakeStateDB) placeCard(q approval.Request) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	card := statedb.Message{
+	card := storage.Message{
 		RequestID: q.ID, ButtonToken: newToken(), Channel: q.Conversation.Channel, Timestamp: fmt.Sprintf("%d.1", q.ID),
 		Link: fmt.Sprintf("https://demo.example/%d", q.ID),
 	}
@@ -88,7 +88,7 @@ func (f *fakeStateDB) HandleRequestButton(ctx context.Context, press approval.Bu
 	return f.MemoryStore.HandleRequestButton(ctx, press, action)
 }
 
-func (f *fakeStateDB) AddInvocation(ctx context.Context, in statedb.Invocation) error {
+func (f *fakeStateDB) AddInvocation(ctx context.Context, in storage.Invocation) error {
 	if err := f.injectedCallError(ctx); err != nil {
 		return err
 	}
@@ -108,7 +108,7 @@ func (f *fakeStateDB) SettleInvocation(_ context.Context, key, outcome string) e
 	return f.callErr
 }
 
-func (f *fakeStateDB) SettleOrphanedInvocation(ctx context.Context, key string, notice statedb.Message, auditEntry audit.Entry) error {
+func (f *fakeStateDB) SettleOrphanedInvocation(ctx context.Context, key string, notice storage.Message, auditEntry audit.Entry) error {
 	if err := f.injectedCallError(ctx); err != nil {
 		return err
 	}
@@ -121,7 +121,7 @@ func (f *fakeStateDB) SettleOrphanedInvocation(ctx context.Context, key string, 
 	return nil
 }
 
-func (f *fakeStateDB) FindInvocation(_ context.Context, key string) (statedb.Invocation, error) {
+func (f *fakeStateDB) FindInvocation(_ context.Context, key string) (storage.Invocation, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	in, found := f.inbox[key]
@@ -131,7 +131,7 @@ func (f *fakeStateDB) FindInvocation(_ context.Context, key string) (statedb.Inv
 	return in, f.callErr
 }
 
-func (f *fakeStateDB) HandleAlarmButton(_ context.Context, _ approval.ButtonPress, action func(alarm.State, time.Time) (statedb.AlarmUpdate, error)) error {
+func (f *fakeStateDB) HandleAlarmButton(_ context.Context, _ approval.ButtonPress, action func(alarm.State, time.Time) (storage.AlarmUpdate, error)) error {
 	step, err := action(f.alarms, f.Now())
 	if err == nil {
 		f.alarms = step.State
@@ -140,8 +140,8 @@ func (f *fakeStateDB) HandleAlarmButton(_ context.Context, _ approval.ButtonPres
 }
 
 // FindMessage returns the same message for every incident.
-func (f *fakeStateDB) FindMessage(_ context.Context, key string) (statedb.Message, error) {
-	return statedb.Message{Key: key, Channel: "C0ORDERS", Timestamp: "17.1"}, nil
+func (f *fakeStateDB) FindMessage(_ context.Context, key string) (storage.Message, error) {
+	return storage.Message{Key: key, Channel: "C0ORDERS", Timestamp: "17.1"}, nil
 }
 
 func (f *fakeStateDB) RecordAuditEntry(_ context.Context, auditEntry audit.Entry) error {
@@ -151,7 +151,7 @@ func (f *fakeStateDB) RecordAuditEntry(_ context.Context, auditEntry audit.Entry
 	return f.callErr
 }
 
-func (f *fakeStateDB) FindCard(_ context.Context, id approval.RequestID) (statedb.Message, error) {
+func (f *fakeStateDB) FindCard(_ context.Context, id approval.RequestID) (storage.Message, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	card, found := f.cards[id]

@@ -8,7 +8,7 @@ import (
 
 	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // For any input by anybody, AcceptBeforeAck does not panic and gives a reason if it refuses. Nobody but leads can approve what needs their approval.

@@ -13,13 +13,13 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/state/storage"
 )
 
 // HomeStore stores who has the home tab open and what each tab shows.
 type HomeStore interface {
-	ListHomeTabs(ctx context.Context) ([]statedb.HomeTab, error)
+	ListHomeTabs(ctx context.Context) ([]storage.HomeTab, error)
 	RecordHomeOpened(ctx context.Context, who ops.PersonID) error
 	RecordHomeShown(ctx context.Context, who ops.PersonID, digest string) error
 	EnsureHomeButtonTokens(ctx context.Context, who ops.PersonID, ids []approval.RequestID) (map[approval.RequestID]string, error)
@@ -196,7 +196,7 @@ func (i *interaction) recordHomeTabAndRedrawIfChanged(shown homeRequests) {
 		lists, err = readRequestLists(ctx, shown.stateDB)
 	}
 	if err == nil {
-		_, err = i.bot.redrawHomeTabIfChanged(ctx, shown.stateDB, statedb.HomeTab{Who: i.who, Digest: shown.digest()}, lists)
+		_, err = i.bot.redrawHomeTabIfChanged(ctx, shown.stateDB, storage.HomeTab{Who: i.who, Digest: shown.digest()}, lists)
 	}
 	if err != nil {
 		i.log.Warn("the home tab may not be updated", "error", errorForLog(err))
@@ -246,7 +246,7 @@ func (b *Bot) RedrawChangedHomeTabs(ctx context.Context) (retryAfter time.Durati
 
 // redrawHomeTabIfChanged redraws one home tab if its requests have changed. Most changes affect few people, so it reads the person from Slack only
 // then.
-func (b *Bot) redrawHomeTabIfChanged(ctx context.Context, state StateDB, home statedb.HomeTab, lists requestLists) (retryAfter time.Duration, err error) {
+func (b *Bot) redrawHomeTabIfChanged(ctx context.Context, state StateDB, home storage.HomeTab, lists requestLists) (retryAfter time.Duration, err error) {
 	requests := b.selectHomeRequests(lists, home.Who, b.people.readRosters(ctx))
 	if requests.digest() == home.Digest {
 		return 0, nil

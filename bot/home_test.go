@@ -14,9 +14,9 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/policy"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/policy"
+	"github.com/dbbot/dbbot/ops/state/storage"
 	"github.com/dbbot/dbbot/ops/testkit/approvaltest"
 )
 
@@ -24,16 +24,16 @@ import (
 type fakeHomeStore struct {
 	*fakeOutbox
 	tabsMu   sync.Mutex // tabs are redrawn in parallel
-	openTabs []statedb.HomeTab
+	openTabs []storage.HomeTab
 }
 
-func (f *fakeHomeStore) ListHomeTabs(context.Context) ([]statedb.HomeTab, error) {
+func (f *fakeHomeStore) ListHomeTabs(context.Context) ([]storage.HomeTab, error) {
 	return slices.Clone(f.openTabs), f.injectedError("homes")
 }
 
 func (f *fakeHomeStore) RecordHomeOpened(_ context.Context, who ops.PersonID) error {
-	f.openTabs = slices.DeleteFunc(f.openTabs, func(h statedb.HomeTab) bool { return h.Who == who })
-	f.openTabs = append(f.openTabs, statedb.HomeTab{Who: who})
+	f.openTabs = slices.DeleteFunc(f.openTabs, func(h storage.HomeTab) bool { return h.Who == who })
+	f.openTabs = append(f.openTabs, storage.HomeTab{Who: who})
 	return f.injectedError("opened")
 }
 

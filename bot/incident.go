@@ -12,32 +12,32 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/loss"
-	"github.com/dbbot/dbbot/ops/policy"
-	"github.com/dbbot/dbbot/ops/problem"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/backup/loss"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/audit"
+	"github.com/dbbot/dbbot/ops/rules/policy"
+	"github.com/dbbot/dbbot/ops/state/storage"
+	"github.com/dbbot/dbbot/ops/status/alarm"
+	"github.com/dbbot/dbbot/ops/status/problem"
 )
 
 // IncidentMessages returns the messages of an incident: its main message, which dbbot updates, and a short reply below it if people should
 // be notified.
-func (b *Bot) IncidentMessages(n alarm.IncidentUpdate, now time.Time) []statedb.Message {
+func (b *Bot) IncidentMessages(n alarm.IncidentUpdate, now time.Time) []storage.Message {
 	i := n.Incident
 	if i.Channel == "" {
 		return nil
 	}
-	mainMessage := statedb.Message{Key: i.MessageKey(), Kind: statedb.NoticeMessage, Recipient: i.Channel}
+	mainMessage := storage.Message{Key: i.MessageKey(), Kind: storage.NoticeMessage, Recipient: i.Channel}
 	mainMessage.Body = b.encodeIncidentBody(i, b.incidentView)
 	isSilent := n.Kind == alarm.IncidentBegan || n.Kind == alarm.IncidentChanged || n.Kind == alarm.IncidentUnwatched
 	hasReplies := i.NotifiedAt.After(i.BeganAt) // then the channel's last word would be that the problem lasts
 	if isSilent || n.Kind == alarm.IncidentEnded && !hasReplies {
-		return []statedb.Message{mainMessage}
+		return []storage.Message{mainMessage}
 	}
-	return []statedb.Message{mainMessage, {
+	return []storage.Message{mainMessage, {
 		Key:  fmt.Sprintf("%s %s %d %d", i.MessageKey(), n.Kind, i.RecurrenceCount, i.NotifiedAt.Unix()),
-		Kind: statedb.ReplyMessage, Recipient: i.Channel, Thread: i.MessageKey(),
+		Kind: storage.ReplyMessage, Recipient: i.Channel, Thread: i.MessageKey(),
 		Body: b.encodeIncidentBody(i, func(i alarm.Incident) answer.View {
 			view := incidents.IncidentUpdateView(alarm.IncidentUpdate{Kind: n.Kind, Incident: i}, now)
 			AddCallTokens(view.Buttons)
@@ -187,7 +187,7 @@ func (i *interaction) handleIncidentPress(in Click) (afterAck func(context.Conte
 }
 
 // updateIncident applies the button to the incident, if the incident is still open and the person may respond to it.
-func (i *incidentPress) updateIncident(state alarm.State, now time.Time) (update statedb.AlarmUpdate, err error) {
+func (i *incidentPress) updateIncident(state alarm.State, now time.Time) (update storage.AlarmUpdate, err error) {
 	incident, isOpen := state.FindIncident(i.press.Token)
 	if !isOpen {
 		return update, i.newRefusal("late", "It is resolved.", "See current alarms with /db watch.")
@@ -204,7 +204,7 @@ func (i *incidentPress) updateIncident(state alarm.State, now time.Time) (update
 		}
 		newState, incidentUpdate, _ := button.respond(state, i.press.Token, alarm.Response{Who: i.who, At: now})
 		i.incident, i.confirmation = incidentUpdate.Incident, button.confirmation
-		return statedb.AlarmUpdate{
+		return storage.AlarmUpdate{
 			State: newState, Messages: i.bot.IncidentMessages(incidentUpdate, now), AuditEntry: i.auditEntry(button.auditEvent),
 		}, nil
 	}

@@ -8,18 +8,18 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/loss"
-	"github.com/dbbot/dbbot/ops/policy"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/backup/loss"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/audit"
+	"github.com/dbbot/dbbot/ops/rules/policy"
+	"github.com/dbbot/dbbot/ops/state/storage"
+	"github.com/dbbot/dbbot/ops/status/alarm"
 )
 
 // closeIntendedAlarm closes the worst loss of an incident. Each further one needs its own press.
 func (i *incidentPress) closeIntendedAlarm(
 	state alarm.State, incident alarm.Incident, now time.Time,
-) (update statedb.AlarmUpdate, _ error) {
+) (update storage.AlarmUpdate, _ error) {
 	intended, isOpen := incidents.FindAnsweredAlarm(incident, i.press.Button)
 	if !isOpen {
 		return update, i.newRefusal("late", "It is resolved.", "See current alarms with /db watch.")

@@ -14,8 +14,8 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
-	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/status/alarm"
+	"github.com/dbbot/dbbot/ops/status/problem"
 )
 
 // Only people who may operate on all databases of an incident can respond to it, from its message or from /db watch.

@@ -9,11 +9,11 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/statedb"
-	"github.com/dbbot/dbbot/ops/task"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/audit"
+	"github.com/dbbot/dbbot/ops/rules/task"
+	"github.com/dbbot/dbbot/ops/state/storage"
+	"github.com/dbbot/dbbot/ops/status/alarm"
 )
 
 // Invocation is a command that somebody typed (/db … or @dbbot … in a thread), or that a pressed button calls.
@@ -53,7 +53,7 @@ type HomeVisit struct {
 	ReceivedAt     time.Time
 }
 
-// Coordinator shares data among all instances. Its data may be lost, so nothing that must be correct depends on it. See ops/coordination.
+// Coordinator shares data among all instances. Its data may be lost, so nothing that must be correct depends on it. See ops/state/coordination.
 type Coordinator interface {
 	TryClaimKey(ctx context.Context, key string) bool
 	TakeCommandAllowance(ctx context.Context, who ops.PersonID) (wait time.Duration)
@@ -61,7 +61,7 @@ type Coordinator interface {
 	LoadValue(ctx context.Context, token string) (value []byte, found bool)
 }
 
-// StateDB stores in PostgreSQL what must be correct. ops/statedb implements it and documents each method. If a method returns an error, it
+// StateDB stores in PostgreSQL what must be correct. ops/state/storage implements it and documents each method. If a method returns an error, it
 // has changed nothing and will not change anything later.
 type StateDB interface {
 	approval.Store
@@ -71,17 +71,17 @@ type StateDB interface {
 	HomeStore
 	OfferStore
 	task.Store
-	HandleAlarmButton(ctx context.Context, press approval.ButtonPress, update func(alarm.State, time.Time) (statedb.AlarmUpdate, error)) error
+	HandleAlarmButton(ctx context.Context, press approval.ButtonPress, update func(alarm.State, time.Time) (storage.AlarmUpdate, error)) error
 	RecordAuditEntry(ctx context.Context, entry audit.Entry) error
 }
 
 // Inbox stores a typed Change before Slack gets its ack, until the Change has become a request or was refused. So a crash in between does
 // not lose it silently.
 type Inbox interface {
-	AddInvocation(ctx context.Context, in statedb.Invocation) error
+	AddInvocation(ctx context.Context, in storage.Invocation) error
 	SettleInvocation(ctx context.Context, key, outcome string) error
-	SettleOrphanedInvocation(ctx context.Context, key string, notice statedb.Message, entry audit.Entry) error
-	FindInvocation(ctx context.Context, key string) (statedb.Invocation, error)
+	SettleOrphanedInvocation(ctx context.Context, key string, notice storage.Message, entry audit.Entry) error
+	FindInvocation(ctx context.Context, key string) (storage.Invocation, error)
 }
 
 // UserAction is one action of a user. Exactly one field is set.

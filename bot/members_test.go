@@ -8,15 +8,15 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/state/storage"
 )
 
 // formatCardAndReminder returns the texts that ask for the approval of the first request.
 func formatCardAndReminder(t *testing.T, w *changeFixture) []string {
 	t.Helper()
 	r := w.requireFirstRequest(t, approval.Pending)
-	card := w.buildRequestCard(t.Context(), statedb.Message{Recipient: r.Conversation.Channel}, r)
+	card := w.buildRequestCard(t.Context(), storage.Message{Recipient: r.Conversation.Channel}, r)
 
 	messages := w.MessagesFor(approval.Transition{After: r, Event: approval.EventReminded})
 	reminder, _, err := (&delivery{bot: w.Bot, message: messages[0], request: r}).buildPost(t.Context())

@@ -8,8 +8,8 @@ import (
 
 	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/state/storage"
 )
 
 const maxNotifiedMembers = 50
@@ -82,9 +82,9 @@ func (d *delivery) notifyAbsentPeople(ctx context.Context, view answer.View) {
 		}
 	}
 
-	asksApprovers := d.message.Kind == statedb.CardMessage || strings.HasSuffix(d.message.Key, approversMessageSuffix)
+	asksApprovers := d.message.Kind == storage.CardMessage || strings.HasSuffix(d.message.Key, approversMessageSuffix)
 	needsApproval := asksApprovers && d.request.State == approval.Pending
-	isAlarm := d.message.RequestID == 0 && d.message.Kind != statedb.DirectMessage
+	isAlarm := d.message.RequestID == 0 && d.message.Kind != storage.DirectMessage
 	if len(mentioned) == 0 || !needsApproval && !isAlarm || isPersonID(d.message.Recipient) {
 		return
 	}

@@ -12,9 +12,9 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/policy"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/policy"
+	"github.com/dbbot/dbbot/ops/state/storage"
 )
 
 const (
@@ -30,7 +30,7 @@ const (
 
 // Offer is the message about merged migrations until it becomes the card of their request.
 type Offer struct {
-	Message         statedb.Message `json:"-"`
+	Message         storage.Message `json:"-"`
 	Version         int
 	DatabaseVersion string // when the message was last updated
 	Task            string // identifies what people were asked to do; empty while the migrations wait
@@ -38,10 +38,10 @@ type Offer struct {
 	Files map[string]string `json:",omitempty"`
 }
 
-// OfferStore is documented in ops/statedb.
+// OfferStore is documented in ops/state/storage.
 type OfferStore interface {
 	FindLastNoticeKey(ctx context.Context, prefix string) (key string, err error)
-	FindMessage(ctx context.Context, key string) (statedb.Message, error)
+	FindMessage(ctx context.Context, key string) (storage.Message, error)
 }
 
 // FindOpenOffer returns the zero Offer if the database has none.
@@ -115,7 +115,7 @@ func (b *Bot) ExplainRequestButton(target ops.Target) (warning, smallPrint answe
 }
 
 // offerAgainButtons lets people request merged migrations after somebody has ended their only card.
-func offerAgainButtons(card statedb.Message, r approval.Request) (buttons []answer.Button) {
+func offerAgainButtons(card storage.Message, r approval.Request) (buttons []answer.Button) {
 	isFromMerge := strings.HasPrefix(card.Key, OfferKeyPrefix) || strings.HasPrefix(r.IdempotencyKey, MergeRequestKeyPrefix)
 	if isFromMerge && !r.State.IsOpen() && !endedBadly(r) && r.State != approval.Succeeded && !r.IsWithdrawnByDbbot() {
 		buttons = []answer.Button{{Name: answer.AskAgain, Call: ops.ParseCommandCall(r.EncodedCall)}}

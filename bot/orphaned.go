@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/audit"
+	"github.com/dbbot/dbbot/ops/state/storage"
 )
 
 // orphanedTimeout is for one command.
@@ -50,7 +50,7 @@ func (b *Bot) NotifyOrphanedCommand(ctx context.Context, key string) error {
 }
 
 // findRequestOfInvocation returns 0 if the command did not become a request.
-func findRequestOfInvocation(ctx context.Context, state StateDB, in statedb.Invocation) (approval.RequestID, error) {
+func findRequestOfInvocation(ctx context.Context, state StateDB, in storage.Invocation) (approval.RequestID, error) {
 	requests, err := state.ListRequests(ctx, approval.Filter{Requester: in.Who, Since: in.ReceivedAt.Add(-time.Minute), Limit: 200})
 	for _, q := range requests {
 		if q.IdempotencyKey == in.IdempotencyKey {
@@ -61,7 +61,7 @@ func findRequestOfInvocation(ctx context.Context, state StateDB, in statedb.Invo
 }
 
 // lostCommandMessage asks the person to type the command again.
-func lostCommandMessage(in statedb.Invocation) statedb.Message {
+func lostCommandMessage(in storage.Invocation) storage.Message {
 	body := MessageBody{View: answer.View{
 		Title: "A command was lost",
 		Lead: answer.Text{
@@ -70,5 +70,5 @@ func lostCommandMessage(in statedb.Invocation) statedb.Message {
 			{Text: ". Nothing was done. Type it again if you still need it."},
 		},
 	}}
-	return statedb.Message{Key: "lost " + in.IdempotencyKey, Kind: statedb.DirectMessage, Recipient: in.Who.User, Body: body.Encode()}
+	return storage.Message{Key: "lost " + in.IdempotencyKey, Kind: storage.DirectMessage, Recipient: in.Who.User, Body: body.Encode()}
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/bot/chat"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/state/storage"
 )
 
 // The process was killed after it had stored Ana's command.
@@ -38,7 +38,7 @@ func TestSenderOfOrphanedCommandIsNotifiedOnce(t *testing.T) {
 		t.Fatalf("notices = %+v, want 1", w.state.notices)
 	}
 	notice := w.state.notices[0]
-	if notice.Recipient != "U0ANA" || notice.Kind != statedb.DirectMessage || notice.Key != "lost lost 1" {
+	if notice.Recipient != "U0ANA" || notice.Kind != storage.DirectMessage || notice.Key != "lost lost 1" {
 		t.Errorf("notice = %+v, want a direct message to ana with the key \"lost lost 1\"", notice)
 	}
 	if !strings.HasPrefix(w.formatAuditEntries(), "command dropped U0ANA: the process") {
@@ -49,7 +49,7 @@ func TestSenderOfOrphanedCommandIsNotifiedOnce(t *testing.T) {
 // The message to her goes through the outbox like every other message, although it belongs to no request. If she cannot be reached, dbbot
 // finally gives it up.
 func TestOrphanedCommandNoticeIsDeliveredThroughOutbox(t *testing.T) {
-	in := statedb.Invocation{IdempotencyKey: "lost 1", Who: ana, Text: "up orders -- ***"}
+	in := storage.Invocation{IdempotencyKey: "lost 1", Who: ana, Text: "up orders -- ***"}
 	runDeliveryTest(t, "in her own channel", func(t *testing.T, p *deliveryFixture) {
 		p.outbox.addMessage(lostCommandMessage(in))
 		p.deliverAll(t)

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/policy"
+	"github.com/dbbot/dbbot/ops/rules/policy"
 )
 
 var errSlackDown = errors.New("slack: 503")

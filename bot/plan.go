@@ -10,8 +10,8 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/state/storage"
 )
 
 // Approvers must be able to read everything that will run, to the last character. If the card and the form have no room for the plan, its
@@ -96,6 +96,6 @@ func (t *transitionMessages) addFullPlanIfTruncated() {
 }
 
 // isPlanMessage reports whether a message has the complete plan of a request that waits for approval.
-func isPlanMessage(m statedb.Message, r approval.Request) bool {
+func isPlanMessage(m storage.Message, r approval.Request) bool {
 	return m.Key == planMessageKey(r.ID) && r.State == approval.Pending
 }

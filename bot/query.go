@@ -8,7 +8,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/queries"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/query"
+	"github.com/dbbot/dbbot/ops/rows/query"
 )
 
 // showChangedValues sends the old and new values of a plan to the person who has opened it. They are ordinary queries, with their

@@ -4,8 +4,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/state/storage"
 
 	"golang.org/x/time/rate"
 )
@@ -28,7 +28,7 @@ func (d *delivery) tryReserveSend() (retryAfter time.Duration) {
 // database.
 func (d *delivery) hasOnlyNewProgress() bool {
 	sentAt := d.message.SentAt
-	isSentCard := d.message.Kind == statedb.CardMessage && d.message.Timestamp != "" && !sentAt.IsZero()
+	isSentCard := d.message.Kind == storage.CardMessage && d.message.Timestamp != "" && !sentAt.IsZero()
 	if !isSentCard || d.request.State != approval.Running || !sentAt.After(d.request.StartedAt) {
 		return false
 	}

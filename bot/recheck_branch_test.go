@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/commands/command"
-	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 func TestRecheckComparesNeonTimeline(t *testing.T) {

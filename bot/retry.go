@@ -9,9 +9,9 @@ import (
 	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/state/storage"
+	"github.com/dbbot/dbbot/ops/status/alarm"
 )
 
 const (
@@ -115,7 +115,7 @@ func (d *delivery) notifyOperatorOfChannel(ctx context.Context, reason error) er
 	channel := d.message.Recipient
 	usesChannel := func(t ops.Target) bool { return d.bot.configuredChannel(t.Database) == channel }
 	isConfigured := d.isNoticeWithoutRequest() || d.bot.configuredChannel("") == channel || slices.ContainsFunc(d.bot.Databases, usesChannel)
-	isInThread := d.message.Kind == statedb.ReplyMessage || d.message.Thread != "" // only the thread may be gone
+	isInThread := d.message.Kind == storage.ReplyMessage || d.message.Thread != "" // only the thread may be gone
 	if d.bot.Operator == "" || !isConfigured || isInThread || isPersonID(channel) {
 		return nil
 	}
@@ -133,15 +133,15 @@ func (d *delivery) notifyOperatorOfChannel(ctx context.Context, reason error) er
 
 	view := answer.NewShort(ops.Warning, "dbbot cannot post in its channel")
 	view.Lead = answer.Textf("Alarms and requests do not reach %v. %v", answer.Span{Kind: answer.Channel, Text: channel}, fix)
-	message := statedb.Message{Key: key, Kind: statedb.DirectMessage, Recipient: d.bot.Operator, Body: MessageBody{View: *view}.Encode()}
-	return d.outbox.UpdateAlarms(ctx, func(alarms alarm.State, _ time.Time) statedb.AlarmUpdate {
-		return statedb.AlarmUpdate{State: alarms, Messages: []statedb.Message{message}}
+	message := storage.Message{Key: key, Kind: storage.DirectMessage, Recipient: d.bot.Operator, Body: MessageBody{View: *view}.Encode()}
+	return d.outbox.UpdateAlarms(ctx, func(alarms alarm.State, _ time.Time) storage.AlarmUpdate {
+		return storage.AlarmUpdate{State: alarms, Messages: []storage.Message{message}}
 	})
 }
 
 // isNoticeWithoutRequest is true for alarms and announcements, which people would find nowhere else.
 func (d *delivery) isNoticeWithoutRequest() bool {
-	return d.message.RequestID == 0 && d.message.Kind == statedb.NoticeMessage
+	return d.message.RequestID == 0 && d.message.Kind == storage.NoticeMessage
 }
 
 // possibleChannels returns the channels in which the message may be posted, the best first. For a card or a reply, the last is the requester's
@@ -152,9 +152,9 @@ func (d *delivery) possibleChannels() (channels []string) {
 		candidates = append(candidates, d.bot.configuredChannel(""))
 	}
 	switch d.message.Kind {
-	case statedb.CardMessage:
+	case storage.CardMessage:
 		candidates = []string{d.request.Conversation.Channel, d.bot.configuredChannel(d.request.Target.Database), d.request.Requester.User}
-	case statedb.ReplyMessage:
+	case storage.ReplyMessage:
 		candidates = []string{d.request.Conversation.Channel, d.request.Requester.User}
 	}
 	for _, channel := range candidates {

@@ -10,15 +10,15 @@ import (
 	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/state/storage"
+	"github.com/dbbot/dbbot/ops/status/alarm"
 )
 
 // noticeOutbox knows only the messages that were added to it.
 type noticeOutbox struct{ *fakeOutbox }
 
-func (n noticeOutbox) FindMessage(ctx context.Context, key string) (statedb.Message, error) {
+func (n noticeOutbox) FindMessage(ctx context.Context, key string) (storage.Message, error) {
 	m, err := n.fakeOutbox.FindMessage(ctx, key)
 	if m.ID == 0 {
 		err = approval.ErrNotFound
@@ -26,7 +26,7 @@ func (n noticeOutbox) FindMessage(ctx context.Context, key string) (statedb.Mess
 	return m, err
 }
 
-func (n noticeOutbox) UpdateAlarms(_ context.Context, update func(alarm.State, time.Time) statedb.AlarmUpdate) error {
+func (n noticeOutbox) UpdateAlarms(_ context.Context, update func(alarm.State, time.Time) storage.AlarmUpdate) error {
 	for _, m := range update(n.alarms, n.Now()).Messages {
 		n.addMessage(m)
 	}
@@ -45,7 +45,7 @@ func TestOperatorHearsOnceThatDbbotCannotPostInItsChannel(t *testing.T) {
 		}
 
 		p.newRequest(t) // in C0GENERAL, which is not configured
-		p.outbox.addMessage(statedb.Message{Key: "result", RequestID: 1, Kind: statedb.NoticeMessage, Recipient: "C0ORDERS", Body: []byte("{}")})
+		p.outbox.addMessage(storage.Message{Key: "result", RequestID: 1, Kind: storage.NoticeMessage, Recipient: "C0ORDERS", Body: []byte("{}")})
 		p.Databases = []ops.Target{{Database: "orders"}}
 		p.deliverAll(t)
 		p.deliverAll(t)
@@ -68,7 +68,7 @@ func TestAlarmThatNoChannelAcceptsArrivesWhenDbbotIsInvited(t *testing.T) {
 		}
 
 		body := MessageBody{View: answer.View{Lead: answer.PlainText("It is down.")}}
-		p.outbox.addMessage(statedb.Message{Key: "incident 1", Kind: statedb.NoticeMessage, Recipient: "C0ORDERS", Body: body.Encode()})
+		p.outbox.addMessage(storage.Message{Key: "incident 1", Kind: storage.NoticeMessage, Recipient: "C0ORDERS", Body: body.Encode()})
 		p.deliverAll(t)
 
 		got := p.workspace.formatChannel(p.outbox.messages[0].Recipient)

@@ -17,10 +17,10 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/job"
-	"github.com/dbbot/dbbot/ops/policy"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/policy"
+	"github.com/dbbot/dbbot/ops/state/job"
+	"github.com/dbbot/dbbot/ops/state/storage"
 )
 
 // backupFixture is a changeFixture that also has backups.
@@ -208,7 +208,7 @@ func TestScheduledBackupMessagesDependOnOutcomeAndChannel(t *testing.T) {
 	if strings.Contains(text, "@") || !strings.Contains(text, "Scheduled for orders (production): 0 3 * * * Europe/Berlin") {
 		t.Errorf("request = %s, want the schedule as requester and no mention", text)
 	}
-	d := &delivery{bot: n.Bot, message: statedb.Message{Kind: statedb.CardMessage, Recipient: "C0ORDERS"}, request: q}
+	d := &delivery{bot: n.Bot, message: storage.Message{Kind: storage.CardMessage, Recipient: "C0ORDERS"}, request: q}
 	if got := strings.Join(d.possibleChannels(), " "); got != "C0ORDERS" {
 		t.Errorf("possible channels = %s, want C0ORDERS", got)
 	}
@@ -220,8 +220,8 @@ func TestFailureNoticeIsPostedBesideCardOnlyForScheduledRequests(t *testing.T) {
 	for who, want := range map[string]int{ops.DbbotUser: 1, "U0ANA": 0} {
 		n := newBackupFixture(t)
 		d := &delivery{
-			bot: n.Bot, message: statedb.Message{Kind: statedb.NoticeMessage, Recipient: "C0ORDERS", Key: "failed", Body: MessageBody{}.Encode()},
-			request: approval.Request{Requester: personID(who)}, card: statedb.Message{Channel: "C0ORDERS", Timestamp: "17.1"},
+			bot: n.Bot, message: storage.Message{Kind: storage.NoticeMessage, Recipient: "C0ORDERS", Key: "failed", Body: MessageBody{}.Encode()},
+			request: approval.Request{Requester: personID(who)}, card: storage.Message{Channel: "C0ORDERS", Timestamp: "17.1"},
 		}
 		if err := d.postOrUpdate(t.Context()); err != nil {
 			t.Fatal(err)

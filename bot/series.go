@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/job"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/state/job"
 )
 
 // A statement of a series needs no approval of its own: the approvals of the series count. commands/rows/series.go checks the limits.

@@ -17,17 +17,17 @@ import (
 	"github.com/dbbot/dbbot/commands/queries"
 	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/platform/neon"
-	"github.com/dbbot/dbbot/ops/policy"
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/query"
+	"github.com/dbbot/dbbot/ops/rows/query"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/audit"
+	"github.com/dbbot/dbbot/ops/rules/policy"
+	"github.com/dbbot/dbbot/ops/status/alarm"
+	"github.com/dbbot/dbbot/ops/status/postgres"
+	"github.com/dbbot/dbbot/ops/status/trend"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
-	"github.com/dbbot/dbbot/ops/trend"
 )
 
 // askedFact is what the first answer to a question must contain.
@@ -170,7 +170,7 @@ func newTeamCommands(t *testing.T, targets []ops.Target, urls map[ops.Target]str
 	t.Cleanup(reader.Close)
 
 	app, _ := NewAppFixture(t)
-	tools := NewMigrationFixture(t, migrate.GolangMigrate, map[string]string{
+	tools := NewMigrationFixture(t, planner.GolangMigrate, map[string]string{
 		"0003_orders.up.sql": "CREATE TABLE orders (id bigint);", "0004_note.up.sql": "ALTER TABLE orders ADD COLUMN note text;",
 	}).Tools
 	tools.Targets = targets

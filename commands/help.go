@@ -10,7 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate/watched"
+	"github.com/dbbot/dbbot/ops/migrations/watched"
 )
 
 func helpCommand(t Tools, listInfos func() []command.CommandInfo) command.Command {

@@ -11,8 +11,8 @@ import (
 	"github.com/dbbot/dbbot/commands/queries"
 	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/policy"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/rules/policy"
 )
 
 func TestHelpPagesMatchGoldenFiles(t *testing.T) {
@@ -119,7 +119,7 @@ func fullyConfiguredTools() Tools {
 	return Tools{
 		Targets: ShopTargets, Apps: []command.App{{Name: "web", Target: Orders}}, Requests: SingleRequestStore{},
 		Databases: map[string]command.Database{
-			Reporting.Database: {Migrations: migrate.Folder{Tool: migrate.Prisma}, Backups: &command.BackupRules{}, Provider: NewFakeNeon()},
+			Reporting.Database: {Migrations: planner.Folder{Tool: planner.Prisma}, Backups: &command.BackupRules{}, Provider: NewFakeNeon()},
 		},
 	}
 }

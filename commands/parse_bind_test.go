@@ -9,7 +9,7 @@ import (
 	"github.com/dbbot/dbbot/commands/requests"
 	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 func TestLineOfAnEarlierVersionIsShownButNotRun(t *testing.T) {

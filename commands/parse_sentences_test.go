@@ -13,7 +13,7 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/parse"
 	. "github.com/dbbot/dbbot/commands/wiredtest"
-	"github.com/dbbot/dbbot/ops/postgres/errorcause"
+	"github.com/dbbot/dbbot/ops/pg/errorcause"
 )
 
 // TestSentencesLeadToCommandAndDatabases checks what people type at night: descriptions of a problem and messages of PostgreSQL. dbbot answers a question

@@ -11,8 +11,8 @@ import (
 	"github.com/dbbot/dbbot/commands/requests"
 	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // screen is a message that bot/blockkit draws in a browser, to check that it fits a phone.
@@ -65,7 +65,7 @@ func TestKeyMessagesMatchGoldenScreens(t *testing.T) {
 
 // newCardScreens returns the cards of a migration that waits for approval, that runs, and that has failed.
 func newCardScreens(t *testing.T) (screens []screen) {
-	m := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles)
+	m := NewMigrationFixture(t, planner.GolangMigrate, MigrationFiles)
 	m.Tools.Rehearsals = FakeRehearser{}
 	m.Trace = SampleRehearsal()
 

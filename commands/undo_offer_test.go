@@ -10,7 +10,7 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // rowRequest is a succeeded request that changed rows and kept the old ones.

@@ -14,15 +14,15 @@ import (
 	"github.com/dbbot/dbbot/commands/weekly"
 	"github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
-	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/platform/quota"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/problem"
-	"github.com/dbbot/dbbot/ops/trend"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/status/alarm"
+	"github.com/dbbot/dbbot/ops/status/postgres"
+	"github.com/dbbot/dbbot/ops/status/problem"
+	"github.com/dbbot/dbbot/ops/status/trend"
 )
 
 var monday = time.Date(2026, 12, 21, 9, 0, 0, 0, time.UTC)
@@ -76,7 +76,7 @@ func newWeekFixture() *weekFixture {
 
 func (wf *weekFixture) buildView(t *testing.T) answer.View {
 	files := map[string]string{"3_a.up.sql": "SELECT 3;", "4_b.up.sql": "SELECT 4;"}
-	m := wiredtest.NewMigrationFixture(t, migrate.GolangMigrate, files)
+	m := wiredtest.NewMigrationFixture(t, planner.GolangMigrate, files)
 	for i := range wf.Failed {
 		wf.Failed[i].Plan = m.Plan(t, "migrate up orders").Plan
 	}

@@ -8,9 +8,9 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/hostvar"
-	"github.com/dbbot/dbbot/ops/policy"
-	"github.com/dbbot/dbbot/ops/query"
+	"github.com/dbbot/dbbot/ops/rows/query"
+	"github.com/dbbot/dbbot/ops/rules/policy"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 func TestWhoamiMatchesGoldenFile(t *testing.T) {

@@ -1,5 +1,8 @@
 // Package ops has the terms that all packages below it share: people, targets, risks, findings, errors and units. It does not depend on
 // Slack and imports only lazyregexp of our packages. Start with ops.go.
+//
+// dbbot's features are in the folders migrations, backup, status and rows. The other folders serve them. The manual's
+// page architecture.md shows them all.
 package ops
 
 import (

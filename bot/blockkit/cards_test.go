@@ -14,9 +14,9 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/policy"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/policy"
+	"github.com/dbbot/dbbot/ops/state/storage"
 )
 
 var ana, lee = ops.PersonID{Team: "T0DEMO", User: "U0ANA"}, ops.PersonID{Team: "T0DEMO", User: "U0LEE"}
@@ -27,16 +27,16 @@ type singleRequestFake struct {
 	chat.Messenger
 	bot.Coordinator
 	chat.Directory
-	card    statedb.Message
+	card    storage.Message
 	request approval.Request
 	post    chat.Post
 }
 
-func (s *singleRequestFake) LeaseMessage(context.Context, int64, time.Duration) (statedb.Message, approval.Request, bool, error) {
+func (s *singleRequestFake) LeaseMessage(context.Context, int64, time.Duration) (storage.Message, approval.Request, bool, error) {
 	return s.card, s.request, true, nil
 }
 
-func (s *singleRequestFake) RecordDelivery(context.Context, statedb.Message, int64) (bool, error) {
+func (s *singleRequestFake) RecordDelivery(context.Context, storage.Message, int64) (bool, error) {
 	return false, nil
 }
 
@@ -47,7 +47,7 @@ func (s *singleRequestFake) ListRequests(_ context.Context, f approval.Filter) (
 	return nil, nil
 }
 
-func (s *singleRequestFake) ListHomeTabs(context.Context) ([]statedb.HomeTab, error) { return nil, nil }
+func (s *singleRequestFake) ListHomeTabs(context.Context) ([]storage.HomeTab, error) { return nil, nil }
 
 func (s *singleRequestFake) RecordHomeOpened(context.Context, ops.PersonID) error { return nil }
 
@@ -147,7 +147,7 @@ func newRequestFake(change func(*approval.Request)) *singleRequestFake {
 		Parts: []answer.Part{{Code: &answer.Code{Title: "Its last statement", Text: "update stock set n = n - $1 -- <!channel>"}}},
 	})
 	o := &singleRequestFake{
-		card: statedb.Message{ID: 1, Key: "card #42", RequestID: 42, Kind: statedb.CardMessage, Recipient: "C0ORDERS", WantedVersion: 1, ButtonToken: "t0ken"},
+		card: storage.Message{ID: 1, Key: "card #42", RequestID: 42, Kind: storage.CardMessage, Recipient: "C0ORDERS", WantedVersion: 1, ButtonToken: "t0ken"},
 		request: approval.Request{
 			ID: 42, State: approval.Pending, Command: "terminate", EncodedCall: "terminate 4242 orders", Risk: ops.RiskDestroy,
 			Target: ops.Target{Database: "orders", Environment: "production"}, Requester: ana, Reason: "the checkout hangs <@U0LEE>",

@@ -13,11 +13,11 @@ import (
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/commands/limits"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/problem"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/audit"
+	"github.com/dbbot/dbbot/ops/state/storage"
+	"github.com/dbbot/dbbot/ops/status/problem"
 )
 
 // minTurnTimeout is how long a backup may wait for its turn if the next one is due earlier. If a hundred backups are due at three o'clock,
@@ -33,7 +33,7 @@ const (
 
 // dueWork is the latest slot of a schedule that is due and not handled. Due is zero if there is none.
 type dueWork struct {
-	statedb.ScheduleSlot
+	storage.ScheduleSlot
 	handledUntil time.Time
 	missedCount  int  // of the earlier slots
 	isFirst      bool // the backup is for an empty store, and does not belong to the schedule
@@ -49,7 +49,7 @@ func (bc *backupCheck) findDueSlot(ctx context.Context, key string, schedule bac
 	}
 	bc.now = now
 	due, missedCount := schedule.FindLastMissedRun(since, now)
-	slot := statedb.ScheduleSlot{Key: key, Due: due}
+	slot := storage.ScheduleSlot{Key: key, Due: due}
 	return dueWork{ScheduleSlot: slot, handledUntil: since, missedCount: missedCount, attempt: 1}, nil
 }
 

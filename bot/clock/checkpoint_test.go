@@ -8,7 +8,7 @@ import (
 
 	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/ops/audit"
+	"github.com/dbbot/dbbot/ops/rules/audit"
 )
 
 // threadRecorder records the thread of each post. The timestamp of a post is its number.

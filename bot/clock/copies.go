@@ -9,12 +9,12 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/rows"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
-	"github.com/dbbot/dbbot/ops/problem"
-	"github.com/dbbot/dbbot/ops/tablerows"
-	"github.com/dbbot/dbbot/ops/task"
+	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/audit"
+	"github.com/dbbot/dbbot/ops/rules/task"
+	"github.com/dbbot/dbbot/ops/status/problem"
 )
 
 // finishedStates are the final states of requests that have run.
@@ -74,7 +74,7 @@ func listRequestsWithExpiredCopies(
 	for _, r := range requests {
 		ttl := restorepoint.TemporaryCopyTTL
 		if mayHaveSavedRows(r) {
-			ttl = tablerows.UndoTTL
+			ttl = edit.UndoTTL
 		}
 		if mayHaveCopy(r) && now.Sub(r.EndedAt) > ttl {
 			byDatabase[r.Target.Database] = append(byDatabase[r.Target.Database], r.ID)

@@ -14,13 +14,13 @@ import (
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
-	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/platform/neon"
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/problem"
-	"github.com/dbbot/dbbot/ops/statedb"
-	"github.com/dbbot/dbbot/ops/trend"
+	"github.com/dbbot/dbbot/ops/rules/audit"
+	"github.com/dbbot/dbbot/ops/state/storage"
+	"github.com/dbbot/dbbot/ops/status/alarm"
+	"github.com/dbbot/dbbot/ops/status/postgres"
+	"github.com/dbbot/dbbot/ops/status/problem"
+	"github.com/dbbot/dbbot/ops/status/trend"
 )
 
 // Database is a database that the clock checks every minute.
@@ -213,9 +213,9 @@ func (s *Scheduler) updateAlarms(ctx context.Context, result alarm.CheckResult) 
 	ctx, cancel := context.WithTimeout(ctx, updateAlarmsTimeout)
 	defer cancel()
 	result.IsWatched, result.ChannelOf, result.NewToken = s.isConditionWatched, s.alarmChannel, bot.NewAlarmToken
-	return state.UpdateAlarms(ctx, func(old alarm.State, now time.Time) statedb.AlarmUpdate {
+	return state.UpdateAlarms(ctx, func(old alarm.State, now time.Time) storage.AlarmUpdate {
 		evaluation := old.Evaluate(result, now)
-		update := statedb.AlarmUpdate{State: evaluation.State, AuditEntry: newAlarmAuditEntry(evaluation)}
+		update := storage.AlarmUpdate{State: evaluation.State, AuditEntry: newAlarmAuditEntry(evaluation)}
 		for _, n := range evaluation.Updates {
 			update.Messages = append(update.Messages, s.Bot.IncidentMessages(n, now)...)
 		}

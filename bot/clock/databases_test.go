@@ -18,12 +18,12 @@ import (
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup/service"
-	"github.com/dbbot/dbbot/ops/endpoint"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/postgres/ask"
-	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/status/endpoint"
+	"github.com/dbbot/dbbot/ops/status/postgres"
+	"github.com/dbbot/dbbot/ops/status/postgres/ask"
+	"github.com/dbbot/dbbot/ops/status/problem"
 )
 
 // A database that is down, or whose check panics, still gets a status. The others are not affected.
@@ -133,7 +133,7 @@ func TestLiveReleaseWithPendingMigrationsRaisesAlarm(t *testing.T) {
 	n.Databases[0].ReadStatus = func(context.Context) postgres.Status {
 		return postgres.Status{
 			ReportHeader:     postgres.ReportHeader{Target: orders, Thresholds: postgres.DefaultThresholds()},
-			MigrationHistory: postgres.Reading[any]{Value: migrate.History{Tool: migrate.GolangMigrate}},
+			MigrationHistory: postgres.Reading[any]{Value: planner.History{Tool: planner.GolangMigrate}},
 			LatentRisks:      commandtest.HealthyStatus(orders).LatentRisks,
 		}
 	}
@@ -167,7 +167,7 @@ func TestMergedMigrationWithNoticesOffIsAnnouncedOnlyIfReleaseWaits(t *testing.T
 			n.MergedMigrations = MergedMigrations{Databases: []ops.Target{orders}, WithoutNotices: []ops.Target{orders}}
 			n.merges = mergeFuncs{
 				Read: func(context.Context, ops.Target, migrations.MergeSummary) (migrations.MergedMigrations, error) {
-					return migrations.MergedMigrations{Target: orders, Due: make([]migrate.Migration, 1), Fingerprint: "one", WaitReason: "the release"}, nil
+					return migrations.MergedMigrations{Target: orders, Due: make([]planner.Migration, 1), Fingerprint: "one", WaitReason: "the release"}, nil
 				},
 				ReleaseApp: func(context.Context, command.App, func(vercel.Deployment) error) (r releases.ReleaseOutcome, err error) {
 					return r, nil

@@ -9,14 +9,14 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
-	"github.com/dbbot/dbbot/ops/problem"
-	"github.com/dbbot/dbbot/ops/task"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/pg/catalog/ownership"
+	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/audit"
+	"github.com/dbbot/dbbot/ops/rules/task"
+	"github.com/dbbot/dbbot/ops/status/postgres"
+	"github.com/dbbot/dbbot/ops/status/problem"
 )
 
 const (
@@ -44,21 +44,21 @@ type driftCheck struct {
 
 // migrationProgress changes when a migration begins and when it ends.
 type migrationProgress struct {
-	Position     migrate.Position
+	Position     planner.Position
 	IsUnfinished bool
 }
 
 func findMigrationProgress(status postgres.Status) migrationProgress {
 	if history, isRead := findWatchedHistory(status); isRead {
-		return migrationProgress{Position: migrate.Position{Version: history.ComputeSum()}}
+		return migrationProgress{Position: planner.Position{Version: history.ComputeSum()}}
 	}
 
-	history, isRead := status.MigrationHistory.Value.(migrate.History)
+	history, isRead := status.MigrationHistory.Value.(planner.History)
 	if !isRead {
 		return migrationProgress{}
 	}
 
-	failed := migrate.MigrationSet{Tool: history.Tool}.CompareWith(history).Failed
+	failed := planner.MigrationSet{Tool: history.Tool}.CompareWith(history).Failed
 	return migrationProgress{Position: history.Position(), IsUnfinished: history.Running != nil || len(failed) > 0}
 }
 

@@ -6,20 +6,20 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/rules/audit"
+	"github.com/dbbot/dbbot/ops/status/postgres"
+	"github.com/dbbot/dbbot/ops/status/problem"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 func TestDriftIsCheckedWhenDueAndWakesNoDatabase(t *testing.T) {
 	n := newSchedulerFixture(t)
-	var drift migrate.Drift
+	var drift planner.Drift
 	var checkCount int
 	n.DriftDatabases = []ops.Target{orders}
-	n.TrackDrift = func(context.Context, ops.Target) (migrate.Drift, error) {
+	n.TrackDrift = func(context.Context, ops.Target) (planner.Drift, error) {
 		checkCount++
 		return drift, nil
 	}
@@ -34,29 +34,29 @@ func TestDriftIsCheckedWhenDueAndWakesNoDatabase(t *testing.T) {
 		t.Errorf("%d checks of a sleeping database, want none", checkCount)
 	}
 
-	objects := []migrate.DriftedObject{{Name: "column public.orders.note"}}
-	harmless := []migrate.DriftedObject{{Name: "column public.orders.note", IsHarmless: true}}
-	policies := []migrate.DriftedObject{{Name: "policy public.orders.everyone"}}
-	unrecorded := migrate.Drift{UncomparedReason: "It has not recorded the schema yet."}
+	objects := []planner.DriftedObject{{Name: "column public.orders.note"}}
+	harmless := []planner.DriftedObject{{Name: "column public.orders.note", IsHarmless: true}}
+	policies := []planner.DriftedObject{{Name: "policy public.orders.everyone"}}
+	unrecorded := planner.Drift{UncomparedReason: "It has not recorded the schema yet."}
 	for _, step := range []struct {
 		name, version string
-		drift         migrate.Drift
+		drift         planner.Drift
 		ticks, checks int
 		isOpen        bool
 	}{
-		{"first check", "1", migrate.Drift{}, 1, 1, false},
-		{"added column", "1", migrate.Drift{Created: harmless}, 5, 1, false},
-		{"added policy", "1", migrate.Drift{Created: policies}, 5, 1, true},
-		{"dropped object", "1", migrate.Drift{Dropped: objects}, 2, 2, true},
-		{"changed object", "1", migrate.Drift{Changed: objects}, 2, 2, true},
-		{"repair", "1", migrate.Drift{}, 1, 1, false},
+		{"first check", "1", planner.Drift{}, 1, 1, false},
+		{"added column", "1", planner.Drift{Created: harmless}, 5, 1, false},
+		{"added policy", "1", planner.Drift{Created: policies}, 5, 1, true},
+		{"dropped object", "1", planner.Drift{Dropped: objects}, 2, 2, true},
+		{"changed object", "1", planner.Drift{Changed: objects}, 2, 2, true},
+		{"repair", "1", planner.Drift{}, 1, 1, false},
 		{"migration", "2", unrecorded, 2, 2, false},
-		{"recorded", "2", migrate.Drift{}, 3, 1, false},
+		{"recorded", "2", planner.Drift{}, 3, 1, false},
 		{"never recorded", "1", unrecorded, 11, 7, false},
 	} {
 		status := postgres.Status{ReportHeader: postgres.ReportHeader{Target: orders}}
-		rows := []migrate.HistoryRow{{Version: step.version}}
-		status.MigrationHistory.Value = migrate.History{Tool: migrate.GolangMigrate, Rows: rows}
+		rows := []planner.HistoryRow{{Version: step.version}}
+		status.MigrationHistory.Value = planner.History{Tool: planner.GolangMigrate, Rows: rows}
 		current.readings.statuses = []postgres.Status{status}
 		drift = step.drift
 		checkCount = 0
@@ -79,8 +79,8 @@ func TestDriftIsCheckedWhenDueAndWakesNoDatabase(t *testing.T) {
 func TestDriftCheckDoesNotFailBecauseOfALock(t *testing.T) {
 	for code, wantsFailure := range map[string]bool{"55P03": false, "42501": true} {
 		n := newSchedulerFixture(t)
-		n.TrackDrift = func(context.Context, ops.Target) (migrate.Drift, error) {
-			return migrate.Drift{}, &ops.Error{Cause: pgtest.NewServerError(code)}
+		n.TrackDrift = func(context.Context, ops.Target) (planner.Drift, error) {
+			return planner.Drift{}, &ops.Error{Cause: pgtest.NewServerError(code)}
 		}
 
 		current := &tick{Scheduler: n.Scheduler, state: n.fakeStateDB}
@@ -94,26 +94,26 @@ func TestDriftCheckDoesNotFailBecauseOfALock(t *testing.T) {
 func TestEachCreationOfTheRecordHasOneAuditEntry(t *testing.T) {
 	n := newSchedulerFixture(t)
 	n.DriftDatabases = []ops.Target{orders}
-	unrecorded := migrate.Drift{UncomparedReason: "It has not recorded the schema yet."}
+	unrecorded := planner.Drift{UncomparedReason: "It has not recorded the schema yet."}
 
 	for i, step := range []struct {
 		name        string
 		lacksRecord bool
-		drift       migrate.Drift
+		drift       planner.Drift
 		wantEntries int
 	}{
 		{"role that may only read", false, unrecorded, 0},
 		{"attempt that fails", true, unrecorded, 1},
 		{"next attempt", true, unrecorded, 1},
-		{"comparison", false, migrate.Drift{}, 1},
+		{"comparison", false, planner.Drift{}, 1},
 		{"somebody has dropped the record", true, unrecorded, 2},
 	} {
 		n.lacksRecord = step.lacksRecord
-		n.TrackDrift = func(context.Context, ops.Target) (migrate.Drift, error) { return step.drift, nil }
+		n.TrackDrift = func(context.Context, ops.Target) (planner.Drift, error) { return step.drift, nil }
 
 		status := postgres.Status{ReportHeader: postgres.ReportHeader{Target: orders}}
-		rows := []migrate.HistoryRow{{Version: strconv.Itoa(i)}} // a migration makes the check due
-		status.MigrationHistory.Value = migrate.History{Tool: migrate.GolangMigrate, Rows: rows}
+		rows := []planner.HistoryRow{{Version: strconv.Itoa(i)}} // a migration makes the check due
+		status.MigrationHistory.Value = planner.History{Tool: planner.GolangMigrate, Rows: rows}
 		current := &tick{Scheduler: n.Scheduler, state: n.fakeStateDB}
 		current.readings.statuses = []postgres.Status{status}
 		testkit.FailOnError(t, current.checkDriftIfDue(t.Context(), orders))

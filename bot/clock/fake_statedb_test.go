@@ -11,13 +11,13 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/bot"
-	"github.com/dbbot/dbbot/ops/alarm"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/statedb"
-	"github.com/dbbot/dbbot/ops/task"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/audit"
+	"github.com/dbbot/dbbot/ops/rules/task"
+	"github.com/dbbot/dbbot/ops/state/storage"
+	"github.com/dbbot/dbbot/ops/status/alarm"
+	"github.com/dbbot/dbbot/ops/status/trend"
 	"github.com/dbbot/dbbot/ops/testkit/approvaltest"
-	"github.com/dbbot/dbbot/ops/trend"
 )
 
 // fakeStateDB is a StateDB in memory. Its clock is set by the test.
@@ -55,7 +55,7 @@ func (f *fakeStateDB) RegisterSchedule(ctx context.Context, key, expression stri
 	return since, f.now, nil
 }
 
-func (f *fakeStateDB) MarkSlotHandled(_ context.Context, slot statedb.ScheduleSlot) error {
+func (f *fakeStateDB) MarkSlotHandled(_ context.Context, slot storage.ScheduleSlot) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if slot.Due.After(f.lastHandled[slot.Key]) {
@@ -65,7 +65,7 @@ func (f *fakeStateDB) MarkSlotHandled(_ context.Context, slot statedb.ScheduleSl
 }
 
 func (f *fakeStateDB) CreateRequestUnlessSlotHandled(
-	ctx context.Context, slot statedb.ScheduleSlot, ask func(time.Time) (approval.Transition, error),
+	ctx context.Context, slot storage.ScheduleSlot, ask func(time.Time) (approval.Transition, error),
 ) (approval.Request, bool, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -84,7 +84,7 @@ func (f *fakeStateDB) CreateRequestUnlessSlotHandled(
 }
 
 func (f *fakeStateDB) AddMessageUnlessSlotHandled(
-	_ context.Context, slot statedb.ScheduleSlot, m statedb.Message, _ audit.Entry,
+	_ context.Context, slot storage.ScheduleSlot, m storage.Message, _ audit.Entry,
 ) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -95,7 +95,7 @@ func (f *fakeStateDB) AddMessageUnlessSlotHandled(
 	return nil
 }
 
-func (f *fakeStateDB) AddMessage(_ context.Context, m statedb.Message, _ audit.Entry) error {
+func (f *fakeStateDB) AddMessage(_ context.Context, m storage.Message, _ audit.Entry) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.recordMessage(m)
@@ -134,8 +134,8 @@ func (f *fakeStateDB) FindLastNoticeKey(_ context.Context, prefix string) (newes
 	return newest, nil
 }
 
-func (f *fakeStateDB) FindMessage(_ context.Context, key string) (statedb.Message, error) {
-	return statedb.Message{Key: key, Recipient: "C0ORDERS"}, nil
+func (f *fakeStateDB) FindMessage(_ context.Context, key string) (storage.Message, error) {
+	return storage.Message{Key: key, Recipient: "C0ORDERS"}, nil
 }
 
 func (f *fakeStateDB) AddSamples(_ context.Context, samples []trend.Reading) error {
@@ -178,14 +178,14 @@ func (f *fakeStateDB) ReadAlarmState(context.Context) (alarm.State, error) {
 	return f.alarms, nil
 }
 
-func (f *fakeStateDB) FindCard(_ context.Context, id approval.RequestID) (statedb.Message, error) {
+func (f *fakeStateDB) FindCard(_ context.Context, id approval.RequestID) (storage.Message, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return statedb.Message{ID: int64(id), RequestID: id, Body: f.supplements[id]}, nil
+	return storage.Message{ID: int64(id), RequestID: id, Body: f.supplements[id]}, nil
 }
 
 func (f *fakeStateDB) SupplementCard(
-	_ context.Context, card statedb.Message, body []byte, notices ...statedb.Message,
+	_ context.Context, card storage.Message, body []byte, notices ...storage.Message,
 ) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -199,7 +199,7 @@ func (f *fakeStateDB) SupplementCard(
 	return nil
 }
 
-func (f *fakeStateDB) UpdateAlarms(ctx context.Context, update func(alarm.State, time.Time) statedb.AlarmUpdate) error {
+func (f *fakeStateDB) UpdateAlarms(ctx context.Context, update func(alarm.State, time.Time) storage.AlarmUpdate) error {
 	if err := cmp.Or(ctx.Err(), f.updateAlarmsErr); err != nil {
 		return err
 	}
@@ -213,7 +213,7 @@ func (f *fakeStateDB) UpdateAlarms(ctx context.Context, update func(alarm.State,
 	return nil
 }
 
-func (f *fakeStateDB) recordMessage(m statedb.Message) {
+func (f *fakeStateDB) recordMessage(m storage.Message) {
 	if m.Recipient == "" {
 		return
 	}
@@ -226,7 +226,7 @@ func (f *fakeStateDB) recordMessage(m statedb.Message) {
 	switch {
 	case f.messageKeys[m.Key]:
 		how = ", update: "
-	case m.Kind == statedb.ReplyMessage:
+	case m.Kind == storage.ReplyMessage:
 		how = ", thread reply: "
 	}
 	f.messageKeys[m.Key] = true

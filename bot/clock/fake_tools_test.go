@@ -13,16 +13,16 @@ import (
 	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/commands/rows"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
-	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/status/alarm"
+	"github.com/dbbot/dbbot/ops/status/postgres"
+	"github.com/dbbot/dbbot/ops/status/problem"
+	"github.com/dbbot/dbbot/ops/status/trend"
 	"github.com/dbbot/dbbot/ops/testkit/tasktest"
-	"github.com/dbbot/dbbot/ops/trend"
 )
 
 // toolFuncs has the answers of fakeTools. A test replaces those that it needs.
@@ -33,7 +33,7 @@ type toolFuncs struct {
 	FindSlowerStatements func(context.Context, incidents.DatabaseChange, []trend.StatementReading, time.Time) (answer.View, bool)
 	DescribeIndexEffect  func(context.Context, approval.Request, []trend.StatementReading, time.Time) answer.Text
 	ListExpiredCopies    func(context.Context, string, time.Time) ([]restores.ExpiredCopy, error)
-	TrackDrift           func(context.Context, ops.Target) (migrate.Drift, error)
+	TrackDrift           func(context.Context, ops.Target) (planner.Drift, error)
 	lacksRecord          bool // TrackDrift tries to create dbbot's record
 	merges               mergeFuncs
 	rehearsals           rehearsalFuncs
@@ -111,16 +111,16 @@ func (f fakeTools) RememberAppliedFiles(ctx context.Context, target ops.Target) 
 	return f.funcs.merges.RememberAppliedFiles(ctx, target)
 }
 
-func (f fakeTools) FindMerge(_ context.Context, m migrations.MergedMigrations) (migrate.Merge, error) {
-	return migrate.Merge{Commit: m.Commit, MergerEmail: f.funcs.merges.mergerEmail}, nil
+func (f fakeTools) FindMerge(_ context.Context, m migrations.MergedMigrations) (planner.Merge, error) {
+	return planner.Merge{Commit: m.Commit, MergerEmail: f.funcs.merges.mergerEmail}, nil
 }
 
 func (f fakeTools) TrackDrift(
 	ctx context.Context, target ops.Target, auditCreation func() error,
-) (migrate.Drift, error) {
+) (planner.Drift, error) {
 	if f.funcs.lacksRecord {
 		if err := auditCreation(); err != nil {
-			return migrate.Drift{}, err
+			return planner.Drift{}, err
 		}
 	}
 	return f.funcs.TrackDrift(ctx, target)

@@ -6,8 +6,8 @@ import (
 
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/state/storage"
 )
 
 // requestFirstBackup keeps an empty store from waiting for the schedule. It must follow the check of the store.
@@ -47,7 +47,7 @@ func (bc *backupCheck) findDueFirstBackup(ctx context.Context) (dueWork, error) 
 		return dueWork{}, err
 	}
 
-	slot := statedb.ScheduleSlot{Key: key, Due: dueAt}
+	slot := storage.ScheduleSlot{Key: key, Due: dueAt}
 	dbbot := ops.PersonID{Team: bc.clock.Bot.Team(), User: ops.DbbotUser}
 	scheduled, err := bc.findLastRequest(ctx, approval.Filter{Requester: dbbot, Since: handledUntil})
 	if err != nil {

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // newFixtureWithEmptyStore returns a scheduler after its first tick.

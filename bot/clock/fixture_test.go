@@ -20,16 +20,16 @@ import (
 	"github.com/dbbot/dbbot/commands/problems"
 	"github.com/dbbot/dbbot/commands/weekly"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/service"
-	"github.com/dbbot/dbbot/ops/policy"
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/policy"
+	"github.com/dbbot/dbbot/ops/status/postgres"
+	"github.com/dbbot/dbbot/ops/status/problem"
+	"github.com/dbbot/dbbot/ops/status/trend"
 	"github.com/dbbot/dbbot/ops/testkit/approvaltest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 	"github.com/dbbot/dbbot/ops/testkit/tasktest"
-	"github.com/dbbot/dbbot/ops/trend"
 )
 
 func TestMain(m *testing.M) { pgtest.Main(m) }

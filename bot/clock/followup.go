@@ -13,9 +13,9 @@ import (
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/state/storage"
+	"github.com/dbbot/dbbot/ops/status/alarm"
 )
 
 // followUpTimes are the times of the checks after a change, counted from its end. They become rarer, because services that count errors
@@ -181,7 +181,7 @@ func (s *Scheduler) checkAfterChangeAndUpdateCard(
 		supplement.CheckCount = dueCount
 		return state.SupplementCard(ctx, card, supplement.Encode())
 	}
-	var replies []statedb.Message
+	var replies []storage.Message
 	if result.ThreadView != nil {
 		replies = append(replies, replyAfterChange(r, *result.ThreadView))
 	}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/status/problem"
 )
 
 // Heartbeat tells an external monitor that dbbot works, so that somebody notices when it is gone.

@@ -8,11 +8,11 @@ import (
 
 	"github.com/dbbot/dbbot/commands/losses"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
-	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/rules/audit"
+	"github.com/dbbot/dbbot/ops/status/alarm"
+	"github.com/dbbot/dbbot/ops/status/postgres"
+	"github.com/dbbot/dbbot/ops/status/problem"
 )
 
 const lossesTaskName = "losses"
@@ -120,7 +120,7 @@ func (s *Scheduler) isWiped(ctx context.Context, database string, lacksHistory b
 
 // hasLostHistory is false if that is not known.
 func (s *Scheduler) hasLostHistory(ctx context.Context, status postgres.Status) bool {
-	history, isRead := status.MigrationHistory.Value.(migrate.History)
+	history, isRead := status.MigrationHistory.Value.(planner.History)
 	if !isRead || status.MigrationHistory.Fault != nil || history.Position().Version != "" {
 		return false
 	}

@@ -5,16 +5,16 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/commands/losses"
-	"github.com/dbbot/dbbot/ops/loss"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/backup/loss"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/status/problem"
 	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 func TestWipedDatabaseGetsNoOfferUntilThatIsAccepted(t *testing.T) {
 	for name, contents := range map[string]loss.Contents{
 		"confirmed":            {Wipe: &loss.Wipe{}},
-		"since the last check": {Position: migrate.Position{Version: "85"}},
+		"since the last check": {Position: planner.Position{Version: "85"}},
 	} {
 		n := newMergeFixture(t, &mergeCommands{}, "")
 		n.Databases = []Database{{

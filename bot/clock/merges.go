@@ -13,11 +13,11 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/problem"
-	"github.com/dbbot/dbbot/ops/statedb"
-	"github.com/dbbot/dbbot/ops/task"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/audit"
+	"github.com/dbbot/dbbot/ops/rules/task"
+	"github.com/dbbot/dbbot/ops/state/storage"
+	"github.com/dbbot/dbbot/ops/status/problem"
 )
 
 // MergedMigrations configures the announcements of merged migrations that have not run.
@@ -108,7 +108,7 @@ func (t *tick) announceReapplied(ctx context.Context, m migrations.MergedMigrati
 		return nil
 	}
 
-	message := statedb.Message{Key: "reapplied " + digestValues(m.Target, subject), Kind: statedb.NoticeMessage}
+	message := storage.Message{Key: "reapplied " + digestValues(m.Target, subject), Kind: storage.NoticeMessage}
 	if _, err := t.state.FindMessage(ctx, message.Key); !errors.Is(err, approval.ErrNotFound) {
 		return err
 	}

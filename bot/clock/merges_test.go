@@ -16,10 +16,10 @@ import (
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/policy"
-	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/policy"
+	"github.com/dbbot/dbbot/ops/status/postgres"
 )
 
 // mergeCommands knows "migrate up orders".
@@ -71,8 +71,8 @@ func newMergeFixture(t *testing.T, repository *mergeCommands, mergerEmail string
 		mergerEmail: mergerEmail,
 		Read: func(context.Context, ops.Target, migrations.MergeSummary) (migrations.MergedMigrations, error) {
 			return migrations.MergedMigrations{
-				Target: orders, Due: make([]migrate.Migration, 1), Fingerprint: "one",
-				Commit: migrate.Commit{Subject: "Regions", At: testStart.AddDate(0, 0, -2)},
+				Target: orders, Due: make([]planner.Migration, 1), Fingerprint: "one",
+				Commit: planner.Commit{Subject: "Regions", At: testStart.AddDate(0, 0, -2)},
 			}, nil
 		},
 		FindUnmigratedReleases: func(context.Context, ops.Target) ([]ops.Finding, error) { return nil, nil },
@@ -110,25 +110,25 @@ func TestFilesOfLocalFolderAreRememberedWhenHistoryChanges(t *testing.T) {
 	n := newSchedulerFixture(t)
 	for _, step := range []struct {
 		name     string
-		tool     migrate.Tool
+		tool     planner.Tool
 		version  string
 		err      error
 		isCalled bool
 	}{
-		{"tool with checksums", migrate.Prisma, "1", nil, false},
-		{"unreadable folder", migrate.Goose, "1", ops.ErrUnavailable, true},
-		{"second attempt", migrate.Goose, "1", nil, true},
-		{"no change", migrate.Goose, "1", nil, false},
-		{"new version", migrate.Goose, "2", nil, true},
+		{"tool with checksums", planner.Prisma, "1", nil, false},
+		{"unreadable folder", planner.Goose, "1", ops.ErrUnavailable, true},
+		{"second attempt", planner.Goose, "1", nil, true},
+		{"no change", planner.Goose, "1", nil, false},
+		{"new version", planner.Goose, "2", nil, true},
 	} {
 		isCalled := false
 		n.merges.RememberAppliedFiles = func(context.Context, ops.Target) error {
 			isCalled = true
 			return step.err
 		}
-		rows := []migrate.HistoryRow{{Version: step.version}}
+		rows := []planner.HistoryRow{{Version: step.version}}
 		status := postgres.Status{ReportHeader: postgres.ReportHeader{Target: orders}}
-		status.MigrationHistory.Value = migrate.History{Tool: step.tool, Rows: rows}
+		status.MigrationHistory.Value = planner.History{Tool: step.tool, Rows: rows}
 		current := &tick{Scheduler: n.Scheduler, state: n.fakeStateDB}
 		current.readings.statuses = []postgres.Status{status}
 

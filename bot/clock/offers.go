@@ -15,11 +15,11 @@ import (
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/statedb"
-	"github.com/dbbot/dbbot/ops/task"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/audit"
+	"github.com/dbbot/dbbot/ops/rules/task"
+	"github.com/dbbot/dbbot/ops/state/storage"
 )
 
 // announcementOfMerges keeps one open message about the merged migrations of a database that no request has.
@@ -87,7 +87,7 @@ func (a announcementOfMerges) announceOvertaken(ctx context.Context) error {
 		return err
 	}
 	view.Lead = answer.JoinTexts(" ", view.Lead, a.Bot.MentionRequesters(ctx, a.merged.Target, a.merged.Commit.Email))
-	return a.storeMessage(ctx, statedb.Message{Key: key, Kind: statedb.NoticeMessage}, bot.MessageBody{View: view})
+	return a.storeMessage(ctx, storage.Message{Key: key, Kind: storage.NoticeMessage}, bot.MessageBody{View: view})
 }
 
 func (a announcementOfMerges) announceDue(ctx context.Context) (err error) {
@@ -181,12 +181,12 @@ func (a announcementOfMerges) planAndRequestOrOffer(ctx context.Context) error {
 }
 
 // findMerge names no merger if a due file was rejected, because only a person may ask for that again.
-func (a announcementOfMerges) findMerge(ctx context.Context) (migrate.Merge, error) {
+func (a announcementOfMerges) findMerge(ctx context.Context) (planner.Merge, error) {
 	database := a.merged.Target.Database
 	filter := approval.Filter{Databases: []string{database}, States: []approval.State{approval.Rejected}, Limit: 200}
 	rejected, err := a.state.ListRequests(ctx, filter)
 	if err != nil {
-		return migrate.Merge{}, err
+		return planner.Merge{}, err
 	}
 
 	merge, err := a.Migrations.FindMerge(ctx, a.merged)
@@ -238,7 +238,7 @@ func (a announcementOfMerges) buildOfferView(draft approval.Request) answer.View
 
 // offerAndNotify asks people to act. Slack notifies nobody of an update, so a new task also gets a reply in the thread.
 func (a announcementOfMerges) offerAndNotify(
-	ctx context.Context, view answer.View, commit migrate.Commit, instruction string,
+	ctx context.Context, view answer.View, commit planner.Commit, instruction string,
 ) error {
 	mentions := a.Bot.MentionRequesters(ctx, a.merged.Target, commit.Email)
 	appeal := answer.JoinTexts(" ", mentions, answer.PlainText(instruction))
@@ -246,7 +246,7 @@ func (a announcementOfMerges) offerAndNotify(
 
 	task := digestValues(a.changedAt.UnixMicro(), instruction)
 	if key := a.offer.Message.Key; key != "" && task != a.offer.Task {
-		reply := statedb.Message{Key: key + " " + task, Kind: statedb.ReplyMessage, Thread: key}
+		reply := storage.Message{Key: key + " " + task, Kind: storage.ReplyMessage, Thread: key}
 		body := bot.MessageBody{View: answer.View{Lead: answer.Textf("%s. %v", view.Title, appeal)}}
 		if err := a.storeMessage(ctx, reply, body); err != nil {
 			return err
@@ -257,7 +257,7 @@ func (a announcementOfMerges) offerAndNotify(
 
 func (a announcementOfMerges) storeOffer(ctx context.Context, view answer.View, task string) error {
 	newKey := a.formatKey(digestValues(a.changedAt.UnixMicro(), a.merged.CurrentVersion, findNewestID(a.recent)))
-	message := statedb.Message{Key: cmp.Or(a.offer.Message.Key, newKey), Kind: statedb.NoticeMessage}
+	message := storage.Message{Key: cmp.Or(a.offer.Message.Key, newKey), Kind: storage.NoticeMessage}
 	offer := bot.Offer{
 		Version:         bot.OfferVersion,
 		DatabaseVersion: a.merged.CurrentVersion,
@@ -267,7 +267,7 @@ func (a announcementOfMerges) storeOffer(ctx context.Context, view answer.View, 
 	return a.storeMessage(ctx, message, bot.MessageBody{View: view, Offer: &offer})
 }
 
-func (a announcementOfMerges) storeMessage(ctx context.Context, m statedb.Message, body bot.MessageBody) error {
+func (a announcementOfMerges) storeMessage(ctx context.Context, m storage.Message, body bot.MessageBody) error {
 	return a.postOrUpdateMessage(ctx, a.state, a.merged.Target, m, body, audit.MigrationsMerged)
 }
 

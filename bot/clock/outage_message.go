@@ -12,7 +12,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/status/problem"
 )
 
 // stateDBOutageMessage is the message about an outage in one channel. The instances share it through the coordinator. If the coordinator loses it,

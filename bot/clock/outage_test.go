@@ -13,7 +13,7 @@ import (
 	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/status/problem"
 )
 
 // fakeMessenger is a Messenger that remembers all messages.

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/status/problem"
 )
 
 // These tasks do not belong to one database.

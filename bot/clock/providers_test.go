@@ -10,10 +10,10 @@ import (
 
 	"github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/platform/neon"
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/status/alarm"
+	"github.com/dbbot/dbbot/ops/status/postgres"
+	"github.com/dbbot/dbbot/ops/status/problem"
 )
 
 type fakeCompute struct {

@@ -9,8 +9,8 @@ import (
 	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/state/storage"
 )
 
 const (
@@ -60,7 +60,7 @@ func (s *Scheduler) queueMissedRowRehearsals(ctx context.Context, state StateDB)
 	return nil
 }
 
-func (s *Scheduler) needsRehearsal(card statedb.Message) bool {
+func (s *Scheduler) needsRehearsal(card storage.Message) bool {
 	rehearsal := bot.ParseCardSupplement(card.Body).Rehearsal
 	return rehearsal == nil || !rehearsal.LeasedUntil.IsZero() && rehearsal.LeasedUntil.Before(s.Now())
 }
@@ -68,7 +68,7 @@ func (s *Scheduler) needsRehearsal(card statedb.Message) bool {
 // RunRowRehearsals runs the queued rehearsals one after the other until ctx ends, because two at the same time would falsify each other's
 // durations.
 func (s *Scheduler) RunRowRehearsals(ctx context.Context) {
-	ctx = statedb.WithBackgroundPool(ctx)
+	ctx = storage.WithBackgroundPool(ctx)
 	for {
 		select {
 		case <-ctx.Done():

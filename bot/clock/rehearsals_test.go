@@ -10,7 +10,7 @@ import (
 	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // addPendingMigration returns a request that waits for an approval.

@@ -9,11 +9,11 @@ import (
 	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/problem"
-	"github.com/dbbot/dbbot/ops/release"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/migrations/release"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/audit"
+	"github.com/dbbot/dbbot/ops/state/storage"
+	"github.com/dbbot/dbbot/ops/status/problem"
 )
 
 // GatedDatabase is a database for which releases wait.
@@ -88,7 +88,7 @@ func (t *tick) explainHeldReleases(ctx context.Context, d GatedDatabase) error {
 }
 
 // updateMessages returns the message that explains the hold, which is zero if there is none.
-func (h holdCheck) updateMessages(ctx context.Context) (explanation statedb.Message, isProblem bool, _ error) {
+func (h holdCheck) updateMessages(ctx context.Context) (explanation storage.Message, isProblem bool, _ error) {
 	if len(h.queue.Commits) == 0 {
 		return explanation, false, h.endHold(ctx)
 	}
@@ -144,7 +144,7 @@ func (h holdCheck) isCardExpected() bool {
 }
 
 // findOtherExplanation finds the card of an open request, an offer, or another task's notice about the same cause.
-func (h holdCheck) findOtherExplanation(ctx context.Context) (m statedb.Message, isOpenCard bool, _ error) {
+func (h holdCheck) findOtherExplanation(ctx context.Context) (m storage.Message, isOpenCard bool, _ error) {
 	cause := h.queue.Cause
 	offer, err := bot.FindOpenOffer(ctx, h.state, h.target.Database) // first, because it may just become a request
 	if err != nil {
@@ -174,25 +174,25 @@ func (h holdCheck) findOtherExplanation(ctx context.Context) (m statedb.Message,
 	return m, false, err
 }
 
-func (h holdCheck) findOpenModelNotice(ctx context.Context) (statedb.Message, error) {
+func (h holdCheck) findOpenModelNotice(ctx context.Context) (storage.Message, error) {
 	filter := audit.Filter{Databases: []string{h.target.Database}, Events: []string{audit.ModelsCompared}, Limit: 1}
 	comparisons, err := h.state.ListAuditEntries(ctx, filter)
 	if err != nil || len(comparisons) == 0 || comparisons[0].Digest == "" {
-		return statedb.Message{}, err
+		return storage.Message{}, err
 	}
 
 	key, err := h.state.FindLastNoticeKey(ctx, formatModelKeyPrefix(h.target))
 	if err != nil {
-		return statedb.Message{}, err
+		return storage.Message{}, err
 	}
 	return h.findMessage(ctx, key)
 }
 
 // findMessage returns the zero value if there is none.
-func (h holdCheck) findMessage(ctx context.Context, key string) (statedb.Message, error) {
+func (h holdCheck) findMessage(ctx context.Context, key string) (storage.Message, error) {
 	message, err := h.state.FindMessage(ctx, key)
 	if errors.Is(err, approval.ErrNotFound) {
-		return statedb.Message{}, nil
+		return storage.Message{}, nil
 	}
 	return message, err
 }

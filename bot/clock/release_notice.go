@@ -11,10 +11,10 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/releases"
-	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/release"
-	"github.com/dbbot/dbbot/ops/statedb"
-	"github.com/dbbot/dbbot/ops/task"
+	"github.com/dbbot/dbbot/ops/migrations/release"
+	"github.com/dbbot/dbbot/ops/rules/audit"
+	"github.com/dbbot/dbbot/ops/rules/task"
+	"github.com/dbbot/dbbot/ops/state/storage"
 )
 
 // toldHolds has what people were told about the releases that wait for each database. The keys of messages follow from
@@ -90,10 +90,10 @@ func (h holdCheck) postNewNotice(ctx context.Context) error {
 	return nil
 }
 
-func (h holdCheck) findRecentOvertakenNotice(ctx context.Context) (statedb.Message, error) {
+func (h holdCheck) findRecentOvertakenNotice(ctx context.Context) (storage.Message, error) {
 	message, err := h.findMessage(ctx, formatOvertakenKey(h.target, strings.Join(h.queue.Cause.Names, " ")))
 	if h.queue.Since.Sub(message.CreatedAt) > maxBuildDuration {
-		return statedb.Message{}, err
+		return storage.Message{}, err
 	}
 	return message, err
 }
@@ -132,7 +132,7 @@ func (h holdCheck) endHold(ctx context.Context) error {
 }
 
 // tellNewAuthors replies once for each commit that was merged behind the first one.
-func (h holdCheck) tellNewAuthors(ctx context.Context, explanation statedb.Message, isOpenCard bool) error {
+func (h holdCheck) tellNewAuthors(ctx context.Context, explanation storage.Message, isOpenCard bool) error {
 	if explanation.Recipient != h.ChannelOf(h.target.Database) { // the authors may be unable to read it
 		return nil
 	}
@@ -157,16 +157,16 @@ func (h holdCheck) tellNewAuthors(ctx context.Context, explanation statedb.Messa
 }
 
 func (h holdCheck) replyAboutCommit(
-	ctx context.Context, parent statedb.Message, commit release.WaitingCommit, author string,
+	ctx context.Context, parent storage.Message, commit release.WaitingCommit, author string,
 ) error {
 	mention := answer.Mentions([]string{author})
 	if author == "" { // as with GitHub's private address
 		mention = h.Bot.MentionRequesters(ctx, h.target, "")
 	}
 
-	reply := statedb.Message{
+	reply := storage.Message{
 		Key:  bot.HoldKeyPrefix + h.target.Database + " " + commit.ID,
-		Kind: statedb.ReplyMessage, Thread: parent.Key, RequestID: parent.RequestID,
+		Kind: storage.ReplyMessage, Thread: parent.Key, RequestID: parent.RequestID,
 	}
 	body := bot.MessageBody{View: releases.CommitBehindHoldView(commit, mention)}
 	return h.postOrUpdateMessage(ctx, h.state, h.target, reply, body, audit.DeploymentWaiting)

@@ -21,13 +21,13 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/weekly"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/platform/token"
-	"github.com/dbbot/dbbot/ops/statedb"
-	"github.com/dbbot/dbbot/ops/task"
-	"github.com/dbbot/dbbot/ops/trend"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/audit"
+	"github.com/dbbot/dbbot/ops/rules/task"
+	"github.com/dbbot/dbbot/ops/state/storage"
+	"github.com/dbbot/dbbot/ops/status/alarm"
+	"github.com/dbbot/dbbot/ops/status/trend"
 )
 
 type Options struct {
@@ -68,31 +68,31 @@ type Options struct {
 	Registry  prometheus.Registerer
 }
 
-// StateDB stores schedules, samples and alarms. All times come from its clock. ops/statedb implements it and documents each method.
+// StateDB stores schedules, samples and alarms. All times come from its clock. ops/state/storage implements it and documents each method.
 type StateDB interface {
 	approval.Store
 	bot.OfferStore
 	task.Store
-	AddMessage(ctx context.Context, m statedb.Message, entry audit.Entry) error
+	AddMessage(ctx context.Context, m storage.Message, entry audit.Entry) error
 	RegisterSchedule(ctx context.Context, key, expression string) (since, now time.Time, err error)
-	MarkSlotHandled(ctx context.Context, slot statedb.ScheduleSlot) error
+	MarkSlotHandled(ctx context.Context, slot storage.ScheduleSlot) error
 	CreateRequestUnlessSlotHandled(
-		ctx context.Context, slot statedb.ScheduleSlot, newRequest func(now time.Time) (approval.Transition, error),
+		ctx context.Context, slot storage.ScheduleSlot, newRequest func(now time.Time) (approval.Transition, error),
 	) (r approval.Request, created bool, err error)
-	AddMessageUnlessSlotHandled(ctx context.Context, slot statedb.ScheduleSlot, m statedb.Message, entry audit.Entry) error
+	AddMessageUnlessSlotHandled(ctx context.Context, slot storage.ScheduleSlot, m storage.Message, entry audit.Entry) error
 	RecordAuditEntry(ctx context.Context, entry audit.Entry) error
 	ListAuditEntries(ctx context.Context, f audit.Filter) ([]audit.Entry, error)
 	CountPostponedMessages(ctx context.Context) (int, error)
 	IsDeliveryStalled(ctx context.Context, minDelay time.Duration) (bool, error)
-	FindCard(ctx context.Context, id approval.RequestID) (statedb.Message, error)
-	SupplementCard(ctx context.Context, card statedb.Message, body []byte, replies ...statedb.Message) error
+	FindCard(ctx context.Context, id approval.RequestID) (storage.Message, error)
+	SupplementCard(ctx context.Context, card storage.Message, body []byte, replies ...storage.Message) error
 	AddSamples(ctx context.Context, samples []trend.Reading) error
 	AddStatementReading(ctx context.Context, database string, reading trend.StatementReading) error
 	ListStatementReadings(ctx context.Context, database string) ([]trend.StatementReading, error)
 	ListAllStatementReadings(ctx context.Context, database string) ([]trend.StatementReading, error)
 	FindLastStatementReadings(ctx context.Context) (map[string]time.Time, error)
 	ReadAlarmState(ctx context.Context) (alarm.State, error)
-	UpdateAlarms(ctx context.Context, update func(alarm.State, time.Time) statedb.AlarmUpdate) error
+	UpdateAlarms(ctx context.Context, update func(alarm.State, time.Time) storage.AlarmUpdate) error
 }
 
 // Scheduler runs the regular checks. Its fields contain only data that may be lost when the process ends.

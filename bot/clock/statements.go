@@ -10,11 +10,11 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/statedb"
-	"github.com/dbbot/dbbot/ops/task"
-	"github.com/dbbot/dbbot/ops/trend"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/audit"
+	"github.com/dbbot/dbbot/ops/rules/task"
+	"github.com/dbbot/dbbot/ops/state/storage"
+	"github.com/dbbot/dbbot/ops/status/trend"
 )
 
 const (
@@ -186,10 +186,10 @@ func (s *Scheduler) checkBuiltIndexAndUpdateCard(ctx context.Context, state Stat
 }
 
 // replyAfterChange returns the message in the thread of a request's card. Later checks of the same request replace its text.
-func replyAfterChange(r approval.Request, view answer.View) statedb.Message {
+func replyAfterChange(r approval.Request, view answer.View) storage.Message {
 	bot.AddCallTokens(view.Buttons)
-	return statedb.Message{
-		Key: "since " + r.ID.String(), RequestID: r.ID, Kind: statedb.ReplyMessage, Recipient: r.Conversation.Channel,
+	return storage.Message{
+		Key: "since " + r.ID.String(), RequestID: r.ID, Kind: storage.ReplyMessage, Recipient: r.Conversation.Channel,
 		Body: bot.MessageBody{View: view}.Encode(),
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/statedb"
-	"github.com/dbbot/dbbot/ops/task"
+	"github.com/dbbot/dbbot/ops/rules/task"
+	"github.com/dbbot/dbbot/ops/state/storage"
 )
 
 // lastRuns has a single record, so that a tick needs one statement to find the due tasks. Its map has the keys of all
@@ -89,7 +89,7 @@ func (s *Scheduler) RunTimers(ctx context.Context) {
 
 	var timers sync.WaitGroup
 	for interval, tasks := range byInterval {
-		timers.Go(func() { s.repeatTasks(statedb.WithBackgroundPool(ctx), interval, tasks) })
+		timers.Go(func() { s.repeatTasks(storage.WithBackgroundPool(ctx), interval, tasks) })
 	}
 	timers.Wait()
 }

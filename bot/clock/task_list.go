@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/status/problem"
 )
 
-// Task is work that dbbot starts by itself. What it must remember belongs in a record (ops/task).
+// Task is work that dbbot starts by itself. What it must remember belongs in a record (ops/rules/task).
 type Task struct {
 	problem.Task // its name, and the words for its alarm
 

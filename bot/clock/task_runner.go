@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/state/storage"
 )
 
 // tickTimeout ends a check before the next one begins, a minute later.
@@ -28,7 +28,7 @@ func (s *Scheduler) Tick(ctx context.Context) error {
 
 // runDueTasks returns the errors of the tasks, which it has logged and stored.
 func (s *Scheduler) runDueTasks(ctx context.Context, state StateDB, tasks []Task) error {
-	ctx, cancel := context.WithTimeout(statedb.WithBackgroundPool(ctx), tickTimeout)
+	ctx, cancel := context.WithTimeout(storage.WithBackgroundPool(ctx), tickTimeout)
 	defer cancel()
 
 	due, claimErr := s.claimDueTasks(ctx, state, tasks)

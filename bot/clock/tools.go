@@ -12,15 +12,15 @@ import (
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
-	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/problem"
-	"github.com/dbbot/dbbot/ops/trend"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/status/alarm"
+	"github.com/dbbot/dbbot/ops/status/postgres"
+	"github.com/dbbot/dbbot/ops/status/problem"
+	"github.com/dbbot/dbbot/ops/status/trend"
 )
 
 // IncidentTools is what the scheduler uses of incidents.Tools.
@@ -52,8 +52,8 @@ type ServerReader interface {
 type MigrationTools interface {
 	CheckMergedMigrations(context.Context, ops.Target, migrations.MergeSummary) (migrations.MergedMigrations, error)
 	RememberAppliedFiles(context.Context, ops.Target) error
-	FindMerge(context.Context, migrations.MergedMigrations) (migrate.Merge, error)
-	TrackDrift(ctx context.Context, target ops.Target, auditCreation func() error) (migrate.Drift, error)
+	FindMerge(context.Context, migrations.MergedMigrations) (planner.Merge, error)
+	TrackDrift(ctx context.Context, target ops.Target, auditCreation func() error) (planner.Drift, error)
 	CanRehearseOnRows(approval.Request) bool
 	NeedsRowRehearsal(context.Context, approval.Request) (bool, error)
 	RehearseOnRows(context.Context, approval.Request) (result answer.Section, isComplete bool)

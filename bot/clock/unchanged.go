@@ -7,7 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 )
 
 // The checks of the schema and of merges are expensive. A process skips them while cheaper facts show that their last
@@ -45,14 +45,14 @@ func findFullCheckPeriod(now time.Time) time.Time { return now.UTC().Truncate(fu
 
 // settledMerge is a state in which a complete check has found nothing to run.
 type settledMerge struct {
-	history     migrate.History // of the tick's status
+	history     planner.History // of the tick's status
 	fingerprint string
 	period      time.Time
 }
 
 func (t *tick) findMergeState(name string, summary migrations.MergeSummary) (_ settledMerge, isKnown bool) {
 	status, _ := t.findStatus(name)
-	history, hasHistory := status.MigrationHistory.Value.(migrate.History)
+	history, hasHistory := status.MigrationHistory.Value.(planner.History)
 	isKnown = hasHistory && status.MigrationHistory.Fault == nil && !status.Server.Value.Replica
 	return settledMerge{history, summary.Fingerprint, findFullCheckPeriod(t.Now())}, isKnown
 }

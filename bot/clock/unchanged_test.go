@@ -7,8 +7,8 @@ import (
 
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/status/postgres"
 	"github.com/dbbot/dbbot/ops/testkit"
 )
 
@@ -41,9 +41,9 @@ func TestSchemaIsComparedUnlessTheLastResultHolds(t *testing.T) {
 		{"still no revision", fakeServer{}, driftCheck{}, 0, true},
 	} {
 		isCompared := false
-		n.TrackDrift = func(context.Context, ops.Target) (migrate.Drift, error) {
+		n.TrackDrift = func(context.Context, ops.Target) (planner.Drift, error) {
 			isCompared = true
-			return migrate.Drift{}, nil
+			return planner.Drift{}, nil
 		}
 		n.Servers, n.now = step.server, n.now.Add(step.later)
 
@@ -64,14 +64,14 @@ func TestMergesAreSettledOnlyUntilAnythingChanges(t *testing.T) {
 		"unread database":   func(c *tick, _ *files) { c.readings.statuses = nil },
 		"sleeping database": func(c *tick, _ *files) { c.Databases[0].SuspendsWhenIdle = true },
 		"other history": func(c *tick, _ *files) {
-			c.readings.statuses[0].MigrationHistory.Value = migrate.History{Tool: migrate.Prisma, TableMissing: true}
+			c.readings.statuses[0].MigrationHistory.Value = planner.History{Tool: planner.Prisma, TableMissing: true}
 		},
 	} {
 		n := newSchedulerFixture(t)
-		folder := files{Set: migrate.MigrationSet{Tool: migrate.Prisma, Commit: &migrate.Commit{ID: "a"}}}
+		folder := files{Set: planner.MigrationSet{Tool: planner.Prisma, Commit: &planner.Commit{ID: "a"}}}
 		n.Databases[0].ReadMigrationFiles = func(context.Context) files { return folder }
 		status := postgres.Status{ReportHeader: postgres.ReportHeader{Target: orders}}
-		status.MigrationHistory.Value = migrate.History{Tool: migrate.Prisma}
+		status.MigrationHistory.Value = planner.History{Tool: planner.Prisma}
 		current := &tick{Scheduler: n.Scheduler, readings: databaseReadings{statuses: []postgres.Status{status}}}
 		merged := migrations.MergedMigrations{Target: orders, Commit: *folder.Set.Commit}
 		current.rememberSettledMerge(merged)

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/problem"
-	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/status/problem"
 )
 
 // newUndoReadersTask notices privileges that were revoked outside dbbot. It wakes no sleeping database.
@@ -42,7 +42,7 @@ func (s *Scheduler) renewUndoReaders(ctx context.Context, database string) error
 	filter := approval.Filter{
 		States:    finishedStates,
 		Databases: []string{database},
-		Since:     s.Now().Add(-tablerows.UndoTTL),
+		Since:     s.Now().Add(-edit.UndoTTL),
 		Limit:     200,
 	}
 	requests, err := state.ListRequests(ctx, filter)

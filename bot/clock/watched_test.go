@@ -13,14 +13,14 @@ import (
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/loss"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/watched"
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/postgres/load"
-	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/backup/loss"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/watched"
+	"github.com/dbbot/dbbot/ops/pg/toolhistory"
+	"github.com/dbbot/dbbot/ops/status/postgres"
+	"github.com/dbbot/dbbot/ops/status/postgres/load"
+	"github.com/dbbot/dbbot/ops/status/problem"
 	"github.com/dbbot/dbbot/ops/testkit"
-	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 func TestWatchedDriftWakesNoDatabaseAndFailsOnlyAfterItHasWorked(t *testing.T) {
@@ -40,7 +40,7 @@ func TestWatchedDriftWakesNoDatabaseAndFailsOnlyAfterItHasWorked(t *testing.T) {
 		{name: "broken", result: refusal, want: refusal},
 	} {
 		n.Databases = []Database{{Name: "orders", Watches: func(problem.Kind) bool { return !step.isOff }}}
-		n.TrackDrift = func(context.Context, ops.Target) (migrate.Drift, error) { return migrate.Drift{}, step.result }
+		n.TrackDrift = func(context.Context, ops.Target) (planner.Drift, error) { return planner.Drift{}, step.result }
 
 		current := &tick{Scheduler: n.Scheduler, state: n.fakeStateDB}
 		if !step.isAsleep {
@@ -74,9 +74,9 @@ func TestWatchedDriftThatHasNeverWorkedIsAnnouncedOnce(t *testing.T) {
 		n.WatchedDatabases = []ops.Target{orders}
 		n.Databases = []Database{{Name: "orders", Watches: func(problem.Kind) bool { return true }}}
 		checkCount := 0
-		n.TrackDrift = func(context.Context, ops.Target) (migrate.Drift, error) {
+		n.TrackDrift = func(context.Context, ops.Target) (planner.Drift, error) {
 			checkCount++
-			return migrate.Drift{UncomparedReason: "It needs migrate_url."}, tt.results[checkCount%len(tt.results)]
+			return planner.Drift{UncomparedReason: "It needs migrate_url."}, tt.results[checkCount%len(tt.results)]
 		}
 
 		for i := range 100 {

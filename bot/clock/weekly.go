@@ -9,10 +9,10 @@ import (
 	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/weekly"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/statedb"
-	"github.com/dbbot/dbbot/ops/trend"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/audit"
+	"github.com/dbbot/dbbot/ops/state/storage"
+	"github.com/dbbot/dbbot/ops/status/trend"
 )
 
 const (
@@ -49,9 +49,9 @@ func (bc *backupCheck) postDueWeeklyMessage(ctx context.Context) error {
 		bot.AddCallTokens(part.Section.Buttons)
 	}
 
-	m := statedb.Message{
+	m := storage.Message{
 		Key:  slot.Key + " " + slot.Due.UTC().Format(time.RFC3339),
-		Kind: statedb.NoticeMessage, Recipient: channel, Body: bot.MessageBody{View: view}.Encode(),
+		Kind: storage.NoticeMessage, Recipient: channel, Body: bot.MessageBody{View: view}.Encode(),
 	}
 	entry := audit.Entry{Event: audit.BackupSummaryPosted, Database: bc.Target.Database, IdempotencyKey: m.Key}
 	return bc.stateDB.AddMessageUnlessSlotHandled(ctx, slot.ScheduleSlot, m, entry)

@@ -14,7 +14,7 @@ import (
 	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/hostvar"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 
 	"github.com/slack-go/slack/slackevents"
 )
@@ -277,7 +277,7 @@ func decodeMessageToBot(
 }
 
 // maxEditDelay is how late an edit may add the mention of dbbot. An edit repeats the event of a message that had the mention before. dbbot
-// recognizes that for ten minutes (deliveryTTL in ops/coordination).
+// recognizes that for ten minutes (deliveryTTL in ops/state/coordination).
 const maxEditDelay = 5 * time.Minute
 
 // secondsBetween returns the time between two of Slack's timestamps. It returns infinity if one is invalid.

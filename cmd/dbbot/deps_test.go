@@ -54,7 +54,7 @@ func listOwnImports(t *testing.T) map[string][]string {
 	return importsByPackage
 }
 
-func TestFoldersOfOpsImportOneWay(t *testing.T) {
+func TestFoldersWithinGroupImportOneWay(t *testing.T) {
 	t.Parallel()
 	importsByFolder := map[string][]string{}
 	for from, imports := range listOwnImports(t) {
@@ -64,8 +64,8 @@ func TestFoldersOfOpsImportOneWay(t *testing.T) {
 			}
 		}
 	}
-	if !slices.Contains(importsByFolder["ops/review"], "ops/migrate") {
-		t.Fatalf("imports = %q, want those of ops/review among them", importsByFolder)
+	if !slices.Contains(importsByFolder["ops/migrations/review"], "ops/migrations/planner") {
+		t.Fatalf("imports = %q, want those of ops/migrations/review among them", importsByFolder)
 	}
 
 	for from := range importsByFolder {
@@ -77,12 +77,21 @@ func TestFoldersOfOpsImportOneWay(t *testing.T) {
 	}
 }
 
-// folderOf is groupOf, except for the rules of ownership. They import no adapter, and all adapters need them.
-func folderOf(path string) string {
-	if path == "ops/catalog/ownership" {
-		return path
+// Tables can test a decision only if it needs no server.
+func TestDecisionsDependOnNoConnection(t *testing.T) {
+	t.Parallel()
+	importsByPackage := listOwnImports(t)
+	connections := []string{"ops/pg/connect", "ops/platform/rest", "ops/status/redis", "ops/status/endpoint"}
+
+	for _, from := range []string{
+		"ops/status/alarm", "ops/status/problem", "ops/status/trend", "ops/pg/sqltree", "ops/pg/toolhistory",
+	} {
+		for _, to := range listDependencies(importsByPackage, from) {
+			if slices.Contains(connections, to) {
+				t.Errorf("%s depends on %s: let its caller read the facts", from, to)
+			}
+		}
 	}
-	return groupOf(path)
 }
 
 func TestConfigDependsOnNoClientOfSlackProvidersOrStores(t *testing.T) {
@@ -111,11 +120,11 @@ func TestBlockKitDependsOnlyOnTypesOfMessages(t *testing.T) {
 	}
 }
 
-// Package checks judges what ops/postgres has read.
+// Package checks judges what ops/status/postgres has read.
 func TestPostgresDoesNotDependOnItsChecks(t *testing.T) {
 	t.Parallel()
-	if slices.Contains(listDependencies(listOwnImports(t), "ops/postgres"), "ops/postgres/checks") {
-		t.Error("ops/postgres depends on ops/postgres/checks, which builds on it")
+	if slices.Contains(listDependencies(listOwnImports(t), "ops/status/postgres"), "ops/status/postgres/checks") {
+		t.Error("ops/status/postgres depends on ops/status/postgres/checks, which builds on it")
 	}
 }
 
@@ -145,39 +154,20 @@ var commandPackages = []string{
 // sharedCommandPackages are the packages of commands that are no subject.
 var sharedCommandPackages = commandPackages[:3]
 
-// purePackages contact no other system. All packages under ops may import them.
-var purePackages = []string{
-	"ops/policy", "ops/approval", "ops/audit", "ops/trend", "ops/problem", "ops/alarm", "ops/sql/sqltree",
-	"ops/hostvar", "ops/markdown", "ops/secrets", "ops/shell", "ops/task", "ops/toolhistory",
-}
-
-// sharedAdapters are the adapters that all other adapters may import.
-var sharedAdapters = []string{
-	"ops/sql/script",             // parses SQL, and opens no connection
-	"ops/sql/effects",            // says what statements do, and opens no connection
-	"ops/postgres/sideeffects",   // checks SQL over the connection of its caller
-	"ops/postgres/connect",       // opens connections to PostgreSQL
-	"ops/postgres/scratchdb",     // creates temporary databases
-	"ops/postgres/scratchserver", // chooses and starts the server for them
-	"ops/catalog",                // has the model of a schema and its queries, and opens no connection
-	"ops/catalog/ownership",      // defines the application's objects, and opens no connection
-	"ops/pgtools",                // runs PostgreSQL's own programs
-	"ops/redis",                  // parses addresses and limits connections
-	"ops/amazon",                 // signs requests with dbbot's login
-	"ops/platform/rest",          // calls web APIs
-	"ops/migrate",                // knows the history tables and locks of migration tools, and opens no connection
-	"ops/migrate/history",        // reads a migration history over the connection of its caller
-	"ops/archive",                // reads pg_dump's archives, and loads them over the connection of its caller
-	"ops/loss",                   // decides about lost data, and opens no connection
-}
-
-// foldersBelow has the folders of ops on which a folder builds. It may import all their packages.
-var foldersBelow = map[string][]string{
-	"ops/alarm":    {"ops/problem"},
-	"ops/reverse":  {"ops/tablerows"},
-	"ops/review":   {"ops/migrate", "ops/reverse"},
-	"ops/release":  {"ops/migrate", "ops/review"},
-	"ops/migrator": {"ops/migrate", "ops/reverse", "ops/review", "ops/tablerows"},
+// opsGroups are the folders of ops from the bottom up. Each may import those before it.
+var opsGroups = []string{
+	leafPackage,
+	"ops",
+	"ops/text",
+	"ops/rules",
+	"ops/pg",
+	"ops/platform",
+	"ops/rows",
+	"ops/status",
+	"ops/state",
+	"ops/migrations",
+	"ops/backup",
+	testkitPackage,
 }
 
 const (
@@ -223,17 +213,13 @@ func checkInternalImport(from, to string, isTest bool) string {
 // checkImportWithinLayer returns the rule within commands or ops that an import violates, or "". Tests are exempt.
 func checkImportWithinLayer(from, to string) string {
 	isWithinCommands := layerOf(from) == "commands" && layerOf(to) == "commands"
-	isOtherGroup := to != "ops" && groupOf(from) != groupOf(to)
-	isShared := slices.Contains(purePackages, to) || slices.Contains(sharedAdapters, to)
 	switch {
 	case isWithinCommands && slices.Index(commandPackages, to) >= slices.Index(commandPackages, from):
 		return "the packages of commands import only those before them in commandPackages"
-	case slices.Contains(foldersBelow[groupOf(from)], groupOf(to)):
-		return ""
-	case slices.Contains(purePackages, groupOf(from)) && isOtherGroup:
-		return "a pure package imports only ops"
-	case layerOf(from) == "ops" && isOtherGroup && !isShared:
-		return "adapters under ops do not import one another"
+	case layerOf(to) == "ops" && !slices.Contains(opsGroups, groupOf(to)):
+		return "each package of ops belongs to a group in opsGroups"
+	case layerOf(from) == "ops" && slices.Index(opsGroups, groupOf(to)) > slices.Index(opsGroups, groupOf(from)):
+		return "the groups of ops import only those before them in opsGroups"
 	}
 	return ""
 }
@@ -245,8 +231,8 @@ func checkExternalImport(from, path string) string {
 		return "only bot/slack and bot/blockkit know slack-go"
 	case strings.HasPrefix(path, "github.com/jackc/") && layerOf(from) != "ops" && layerOf(from) != "cmd":
 		return "only ops knows the database driver"
-	case strings.Contains(path, "/go-redis/") && from != "ops/redis" && from != "ops/coordination":
-		return "only ops/redis and ops/coordination know the Redis client, which is slow to compile"
+	case strings.Contains(path, "/go-redis/") && from != "ops/status/redis" && from != "ops/state/coordination":
+		return "only ops/status/redis and ops/state/coordination know the Redis client, which is slow to compile"
 	case strings.Contains(path, "/toxiproxy/") && from == "ops/testkit/clustertest":
 		return "most test programs link clustertest, so toxiproxy stays in proxytest"
 	}
@@ -259,10 +245,16 @@ func layerOf(path string) string {
 	return layer
 }
 
-// groupOf returns the first two folders of a package: ops/postgres/privateserver belongs to ops/postgres.
+// groupOf returns the first two folders of a package: ops/pg/connect belongs to ops/pg.
 func groupOf(path string) string {
 	parts := strings.Split(path, "/")
 	return strings.Join(parts[:min(2, len(parts))], "/")
+}
+
+// folderOf returns the first three folders of a package: ops/pg/catalog/ownership belongs to ops/pg/catalog.
+func folderOf(path string) string {
+	parts := strings.Split(path, "/")
+	return strings.Join(parts[:min(3, len(parts))], "/")
 }
 
 // importsOfAll returns the import paths of each Go file in the repository.
@@ -308,7 +300,7 @@ func TestImportRulesRefuseOnlyForbiddenImports(t *testing.T) {
 		isTest      bool
 		wantRefused bool
 	}{
-		{"commands", "ops/postgres", false, false},
+		{"commands", "ops/status/postgres", false, false},
 		{"commands", "bot", false, true},
 		{"commands", "commands/overview", false, false},
 		{"commands/migrations", "commands/backups", false, false},
@@ -320,28 +312,27 @@ func TestImportRulesRefuseOnlyForbiddenImports(t *testing.T) {
 		{"commands/wiredtest", "commands", false, false},
 		{"commands/commandtest", "bot", false, true},
 		{"commands/backups", "commands/commandtest", false, true},
-		{"ops/policy", "ops", false, false},
-		{"ops/policy", "commands", false, true},
-		{"ops/postgres", "ops/coordination", false, true},
-		{"ops/coordination", "ops/redis", false, false},
-		{"ops/statedb", "ops/postgres/connect", false, false},
-		{"ops/statedb", "ops/postgres", false, true},
-		{"ops/redis", "ops/coordination", false, true},
-		{"ops/migrator", "ops/review/rehearse", false, false},
-		{"ops/migrate/apply", "ops/review/lint", false, true},
-		{"ops/migrate/apply", "ops/reverse", false, true},
-		{"ops/reverse", "ops/review/rehearse", false, true},
-		{"ops/tablerows", "ops/reverse", false, true},
-		{"ops/review/rehearse", "ops/backup/restore", false, true},
-		{"ops/backup", "ops/migrate", false, false},
-		{"ops/postgres", "ops/migrate/apply", false, true},
-		{"ops/statedb", "ops/approval", false, false},
-		{"ops/statedb", "ops/job", false, true},
-		{"ops/approval", "ops/policy", false, true},
-		{"ops/testkit/clustertest", "ops/postgres/privateserver", false, false},
-		{"ops/postgres", "ops/testkit/clustertest", false, true},
-		{"ops/migrate", "ops/testkit/clustertest", true, false},
-		{"ops", "ops/policy", false, true},
+		{"ops/rules/policy", "commands", false, true},
+		{"ops/rules/policy", "ops", false, false},
+		{"ops/status/postgres", "ops/state/coordination", false, true},
+		{"ops/state/coordination", "ops/status/redis", false, false},
+		{"ops/state/storage", "ops/pg/connect", false, false},
+		{"ops/pg/connect", "ops/status/postgres", false, true},
+		{"ops/status/redis", "ops/state/coordination", false, true},
+		{"ops/migrations/runner", "ops/migrations/review/rehearse", false, false},
+		{"ops/rows/edit", "ops/migrations/reverse", false, true},
+		{"ops/migrations/review/rehearse", "ops/backup/restore", false, true},
+		{"ops/backup", "ops/migrations/planner", false, false},
+		{"ops/status/postgres", "ops/migrations/apply", false, true},
+		{"ops/state/storage", "ops/rules/approval", false, false},
+		{"ops/rules/approval", "ops/state/job", false, true},
+		{"ops/text/hostvar", "ops/rules/policy", false, true},
+		{"ops/unlisted", "ops/text/shell", false, true},
+		{"ops/backup", "ops/unlisted", false, true},
+		{"ops/testkit/clustertest", "ops/pg/privateserver", false, false},
+		{"ops/status/postgres", "ops/testkit/clustertest", false, true},
+		{"ops/migrations/planner", "ops/testkit/clustertest", true, false},
+		{"ops", "ops/rules/policy", false, true},
 		{"bot/workspace", "ops", true, true},
 		{"bot/workspace", "ops/lazyregexp", false, true},
 		{"bot/workspace", "bot/workspace/validator", false, false},

@@ -16,23 +16,23 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/service"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/status/postgres"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 // historyFolders have the migrations a and b for each tool.
-var historyFolders = map[migrate.Tool]map[string]string{
-	migrate.GolangMigrate: {"1_a.up.sql": "SELECT 1", "2_b.up.sql": "SELECT 2"},
-	migrate.Prisma:        {"1_a/migration.sql": "SELECT 1", "2_b/migration.sql": "SELECT 2"},
-	migrate.Supabase:      {"1_a.sql": "SELECT 1", "2_b.sql": "SELECT 2"},
-	migrate.Drizzle:       {"20260101000000_a/migration.sql": "SELECT 1", "20260102000000_b/migration.sql": "SELECT 2"},
+var historyFolders = map[planner.Tool]map[string]string{
+	planner.GolangMigrate: {"1_a.up.sql": "SELECT 1", "2_b.up.sql": "SELECT 2"},
+	planner.Prisma:        {"1_a/migration.sql": "SELECT 1", "2_b/migration.sql": "SELECT 2"},
+	planner.Supabase:      {"1_a.sql": "SELECT 1", "2_b.sql": "SELECT 2"},
+	planner.Drizzle:       {"20260101000000_a/migration.sql": "SELECT 1", "20260102000000_b/migration.sql": "SELECT 2"},
 }
 
 type historyCase struct {
-	tool              migrate.Tool
+	tool              planner.Tool
 	table, parameters string // the setting migrations.table, and the end of the URLs
 	sql, superuserSQL string
 
@@ -49,7 +49,7 @@ func versionTableSQL(schema, row string) string {
 // prismaTableSQL takes rows of name, finished_at and rolled_back_at. All have the checksum of the first migration.
 func prismaTableSQL(schema string, rows ...string) string {
 	table := schema + "._prisma_migrations"
-	sql := "CREATE SCHEMA IF NOT EXISTS " + schema + ";" + migrate.Prisma.Definition().CreateTableSQL(schema, table)
+	sql := "CREATE SCHEMA IF NOT EXISTS " + schema + ";" + planner.Prisma.Definition().CreateTableSQL(schema, table)
 	for _, row := range rows {
 		sql += "INSERT INTO " + table + " (id, checksum, started_at, migration_name, finished_at, rolled_back_at) " +
 			"VALUES (gen_random_uuid(), " + firstChecksumSQL + ", clock_timestamp(), " + row + ");"
@@ -60,7 +60,7 @@ func prismaTableSQL(schema string, rows ...string) string {
 // drizzleTableSQL creates a history with the first migration.
 func drizzleTableSQL(schema, name string) string {
 	table := schema + "." + name
-	return migrate.Drizzle.Definition().CreateTableSQL(schema, table) +
+	return planner.Drizzle.Definition().CreateTableSQL(schema, table) +
 		"INSERT INTO " + table + " (hash, created_at) VALUES (" + firstChecksumSQL + ", 1767225600000);"
 }
 
@@ -72,81 +72,81 @@ const (
 )
 
 var historyCases = map[string]historyCase{
-	"on the search path": {tool: migrate.GolangMigrate, sql: versionTableSQL("public", "2, false"), severity: ops.OK, backup: "2"},
+	"on the search path": {tool: planner.GolangMigrate, sql: versionTableSQL("public", "2, false"), severity: ops.OK, backup: "2"},
 	"on the search path of the URL": {
-		tool: migrate.GolangMigrate, parameters: "&search_path=app", sql: versionTableSQL("app", "2, false") + versionTableSQL("public", "1, true"),
+		tool: planner.GolangMigrate, parameters: "&search_path=app", sql: versionTableSQL("app", "2, false") + versionTableSQL("public", "1, true"),
 		severity: ops.OK, backup: "2",
 	},
 	"on the search path of the owner only": {
-		tool: migrate.GolangMigrate, sql: versionTableSQL("application", "2, false") + "GRANT USAGE ON SCHEMA application TO reader;" +
+		tool: planner.GolangMigrate, sql: versionTableSQL("application", "2, false") + "GRANT USAGE ON SCHEMA application TO reader;" +
 			"GRANT SELECT ON schema_migrations TO reader",
 		severity: ops.OK, backup: "2",
 	},
 	"outside the search path": {
-		tool: migrate.GolangMigrate, sql: versionTableSQL("app", "2, false"),
+		tool: planner.GolangMigrate, sql: versionTableSQL("app", "2, false"),
 		severity: ops.Critical, summary: "but app.schema_migrations has one", backup: "2",
 	},
 	"in several schemas": {
-		tool: migrate.GolangMigrate, sql: versionTableSQL("app", "2, false") + versionTableSQL("billing", "1, false"),
+		tool: planner.GolangMigrate, sql: versionTableSQL("app", "2, false") + versionTableSQL("billing", "1, false"),
 		severity: ops.Critical, summary: "app.schema_migrations", backup: noVersion,
 	},
 	"in several schemas, one configured": {
-		tool: migrate.GolangMigrate, table: "billing.schema_migrations", sql: versionTableSQL("app", "2, false") + versionTableSQL("billing", "1, false"),
+		tool: planner.GolangMigrate, table: "billing.schema_migrations", sql: versionTableSQL("app", "2, false") + versionTableSQL("billing", "1, false"),
 		severity: ops.Warning, summary: onePending, backup: "1",
 	},
-	"missing": {tool: migrate.GolangMigrate, severity: ops.Warning, summary: "2 migrations pending", backup: noVersion},
+	"missing": {tool: planner.GolangMigrate, severity: ops.Warning, summary: "2 migrations pending", backup: noVersion},
 	"dirty": {
-		tool: migrate.GolangMigrate, sql: versionTableSQL("public", "2, true"),
+		tool: planner.GolangMigrate, sql: versionTableSQL("public", "2, true"),
 		severity: ops.Critical, summary: "migration 2 failed", backup: "2 dirty",
 	},
 	"of another tool": {
-		tool: migrate.GolangMigrate, sql: "CREATE TABLE schema_migrations (version varchar)", severity: ops.Unknown, backup: noVersion,
+		tool: planner.GolangMigrate, sql: "CREATE TABLE schema_migrations (version varchar)", severity: ops.Unknown, backup: noVersion,
 	},
 	"unreadable except for backups": {
-		tool: migrate.GolangMigrate, superuserSQL: versionTableSQL("public", "2, false"), severity: ops.Unknown, backup: "2",
+		tool: planner.GolangMigrate, superuserSQL: versionTableSQL("public", "2, false"), severity: ops.Unknown, backup: "2",
 	},
 
 	"Prisma with a failed migration": {
-		tool: migrate.Prisma, sql: prismaTableSQL("public", appliedPrismaRow, "'2_b', NULL, NULL"),
+		tool: planner.Prisma, sql: prismaTableSQL("public", appliedPrismaRow, "'2_b', NULL, NULL"),
 		severity: ops.Critical, summary: "migration 2_b failed", backup: "1_a dirty",
 	},
 	"Prisma with a rolled back migration": {
-		tool: migrate.Prisma, sql: prismaTableSQL("public", appliedPrismaRow, "'2_b', NULL, now()"),
+		tool: planner.Prisma, sql: prismaTableSQL("public", appliedPrismaRow, "'2_b', NULL, now()"),
 		severity: ops.Warning, summary: onePending, backup: "1_a",
 	},
 	"Prisma with an edited file": {
-		tool: migrate.Prisma, sql: prismaTableSQL("public", appliedPrismaRow, "'2_b', now(), NULL"),
+		tool: planner.Prisma, sql: prismaTableSQL("public", appliedPrismaRow, "'2_b', now(), NULL"),
 		severity: ops.Warning, summary: "edited since it was applied: 2_b", backup: "2_b",
 	},
 	"Prisma in the schema of the URL": {
-		tool: migrate.Prisma, parameters: "&schema=app", sql: prismaTableSQL("app", appliedPrismaRow),
+		tool: planner.Prisma, parameters: "&schema=app", sql: prismaTableSQL("app", appliedPrismaRow),
 		severity: ops.Warning, summary: onePending, backup: "1_a",
 	},
 	"Prisma in several schemas": {
-		tool: migrate.Prisma, sql: prismaTableSQL("app", appliedPrismaRow) + prismaTableSQL("billing", appliedPrismaRow),
+		tool: planner.Prisma, sql: prismaTableSQL("app", appliedPrismaRow) + prismaTableSQL("billing", appliedPrismaRow),
 		severity: ops.Critical, summary: "app._prisma_migrations", backup: noVersion,
 	},
 	"Prisma of another application": {
-		tool: migrate.Prisma, sql: prismaTableSQL("theirs", "'9_theirs', NULL, NULL"),
+		tool: planner.Prisma, sql: prismaTableSQL("theirs", "'9_theirs', NULL, NULL"),
 		severity: ops.Warning, summary: "2 migrations pending", backup: noVersion,
 	},
 
 	"Supabase": {
-		tool: migrate.Supabase, sql: versionTableSQL("auth", "9, true") + "CREATE SCHEMA supabase_migrations;" +
+		tool: planner.Supabase, sql: versionTableSQL("auth", "9, true") + "CREATE SCHEMA supabase_migrations;" +
 			"CREATE TABLE supabase_migrations.schema_migrations AS SELECT '1'::text AS version",
 		severity: ops.Warning, summary: onePending, backup: "1",
 	},
 	"Drizzle before 1.0": {
-		tool: migrate.Drizzle, sql: drizzleTableSQL("drizzle", "__drizzle_migrations"),
+		tool: planner.Drizzle, sql: drizzleTableSQL("drizzle", "__drizzle_migrations"),
 		severity: ops.Warning, summary: onePending, backup: "20260101000000",
 	},
 	"Drizzle 1.0 with its own table and schema": {
-		tool: migrate.Drizzle, table: "app.journal",
+		tool: planner.Drizzle, table: "app.journal",
 		sql:      drizzleTableSQL("app", "journal") + "ALTER TABLE app.journal ADD name text DEFAULT '20260101000000_a'",
 		severity: ops.Warning, summary: onePending, backup: "20260101000000",
 	},
 	"Drizzle with its own table outside the search path": {
-		tool: migrate.Drizzle, table: "journal",
+		tool: planner.Drizzle, table: "journal",
 		sql:      drizzleTableSQL("app", "journal") + "ALTER TABLE app.journal ADD name text DEFAULT '20260101000000_a'",
 		severity: ops.Critical, summary: "but app.journal has one", backup: noVersion,
 	},
@@ -161,7 +161,7 @@ func TestStatusMigrationsAndBackupAgreeAboutHistory(t *testing.T) {
 	for name, test := range historyCases {
 		t.Run(name, func(t *testing.T) {
 			cfg := test.createDatabase(t, databases)
-			set, err := migrate.Folder{Tool: test.tool, Dir: cfg.Databases[0].Migrations.Dir}.Load()
+			set, err := planner.Folder{Tool: test.tool, Dir: cfg.Databases[0].Migrations.Dir}.Load()
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -212,7 +212,7 @@ func (h historyCase) createDatabase(t *testing.T, databases programtest.Database
 	return cfg
 }
 
-func readStateAsStatus(t *testing.T, cfg config.Config, set migrate.MigrationSet) migrations.MigrationState {
+func readStateAsStatus(t *testing.T, cfg config.Config, set planner.MigrationSet) migrations.MigrationState {
 	t.Helper()
 	databases := cfg.PostgresDatabases()
 	databases[0].AnswerTimeout = time.Minute
@@ -224,7 +224,7 @@ func readStateAsStatus(t *testing.T, cfg config.Config, set migrate.MigrationSet
 	return migrations.CompareMigrationsWithFolder(reader.Status(t.Context(), "shop"), migrations.FolderReading{Set: set})
 }
 
-func readStateAsMigrations(t *testing.T, d config.Database, set migrate.MigrationSet) migrations.MigrationState {
+func readStateAsMigrations(t *testing.T, d config.Database, set planner.MigrationSet) migrations.MigrationState {
 	t.Helper()
 	conn, err := apply.Open(t.Context(), apply.Options{URL: d.MigrateURL, Alias: d.Name, Tool: set.Tool, Table: d.Migrations.Table})
 	if err != nil {
@@ -234,7 +234,7 @@ func readStateAsMigrations(t *testing.T, d config.Database, set migrate.Migratio
 
 	history, err := conn.ReadHistory(t.Context())
 	if err != nil {
-		return migrations.NewMigrationState(set, migrate.Status{}, err)
+		return migrations.NewMigrationState(set, planner.Status{}, err)
 	}
 	return migrations.NewMigrationState(set, set.CompareWith(history), nil)
 }
@@ -252,7 +252,7 @@ func takeBackup(t *testing.T, cfg config.Config) backup.Manifest {
 
 func describeState(state migrations.MigrationState) string {
 	s := state.Status
-	return fmt.Sprintf("version %q, pending %v, failed %v, faults %v", s.CurrentVersion, migrate.Names(s.Pending), s.Failed, s.Faults)
+	return fmt.Sprintf("version %q, pending %v, failed %v, faults %v", s.CurrentVersion, planner.Names(s.Pending), s.Failed, s.Faults)
 }
 
 func describeBackupState(state *backup.MigrationState) string {

@@ -11,12 +11,12 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/review/lint"
-	"github.com/dbbot/dbbot/ops/review/lint/report"
-	"github.com/dbbot/dbbot/ops/review/lint/schema"
-	"github.com/dbbot/dbbot/ops/review/livefacts"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/report"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrations/review/livefacts"
 )
 
 type lintNewMigrationsCommand struct {
@@ -42,7 +42,7 @@ Exit codes: 0 no severe finding, 1 severe findings, 2 unknown or wrong usage.`
 
 func (l lintNewMigrationsCommand) Run(ctx context.Context, p *terminal.Process) error {
 	dir := cmp.Or(l.Folder, ".")
-	folders, err := migrate.FindFoldersToLint(dir)
+	folders, err := planner.FindFoldersToLint(dir)
 	if err != nil {
 		return newLintError(err)
 	}
@@ -51,10 +51,10 @@ func (l lintNewMigrationsCommand) Run(ctx context.Context, p *terminal.Process) 
 		return newLintError(err)
 	}
 	if len(folders) > 1 && server != "" {
-		return newLintError(migrate.NewSeveralFoldersError(dir, folders))
+		return newLintError(planner.NewSeveralFoldersError(dir, folders))
 	}
 	if len(folders) == 0 {
-		folders = []migrate.Folder{{Tool: migrate.GolangMigrate, Dir: dir}}
+		folders = []planner.Folder{{Tool: planner.GolangMigrate, Dir: dir}}
 	}
 	r := report.Report{}
 	for _, folder := range folders {
@@ -74,7 +74,7 @@ func (l lintNewMigrationsCommand) Run(ctx context.Context, p *terminal.Process) 
 }
 
 // lintFolder adds the findings of one folder to the report.
-func (l lintNewMigrationsCommand) lintFolder(ctx context.Context, p *terminal.Process, folder migrate.Folder, r *report.Report) error {
+func (l lintNewMigrationsCommand) lintFolder(ctx context.Context, p *terminal.Process, folder planner.Folder, r *report.Report) error {
 	set, err := folder.Load()
 	if err != nil {
 		return newLintError(err)
@@ -183,7 +183,7 @@ func (l lintNewMigrationsCommand) targetBranch(p *terminal.Process) string {
 }
 
 // readTableFacts reads the size and use of tables from the server, if one was given.
-func (l lintNewMigrationsCommand) readTableFacts(ctx context.Context, p *terminal.Process, tool migrate.Tool, steps []lint.ParsedStep) (schema.Facts, error) {
+func (l lintNewMigrationsCommand) readTableFacts(ctx context.Context, p *terminal.Process, tool planner.Tool, steps []lint.ParsedStep) (schema.Facts, error) {
 	server, err := l.ServerURL(p)
 	if err != nil || server == "" {
 		return schema.Facts{}, err

@@ -9,15 +9,15 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/review/lint"
-	"github.com/dbbot/dbbot/ops/review/lint/report"
-	"github.com/dbbot/dbbot/ops/review/rehearse"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/report"
+	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
 )
 
 // rehearseOnRows runs the new migrations on a copy of the rows, as dbbot.yml configures it for the database of --rehearse.
 func (l lintNewMigrationsCommand) rehearseOnRows(
-	ctx context.Context, p *terminal.Process, set migrate.MigrationSet, steps []lint.ParsedStep,
+	ctx context.Context, p *terminal.Process, set planner.MigrationSet, steps []lint.ParsedStep,
 ) ([]report.Finding, error) {
 	env, err := l.AddEnvFile(p.Env)
 	if err != nil {
@@ -42,7 +42,7 @@ func (l lintNewMigrationsCommand) rehearseOnRows(
 	}
 	current := set.CompareWith(history)
 	isApplied := func(s lint.ParsedStep) bool {
-		return slices.Contains(migrate.Names(current.Applied), s.Step.Migration.Name)
+		return slices.Contains(planner.Names(current.Applied), s.Step.Migration.Name)
 	}
 	steps = slices.DeleteFunc(slices.Clone(steps), isApplied)
 	if len(steps) == 0 {

@@ -19,7 +19,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/statecmd"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/cmd/dbbot/version"
-	"github.com/dbbot/dbbot/ops/hostvar"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 // release replaces the version in the source, with go build -ldflags "-X main.release=1.2.3".

@@ -13,23 +13,23 @@ import (
 )
 
 // updateReaders are the packages that may inspect the syntax tree of an UPDATE, each with its reason. To learn which
-// tables or columns a statement changes, ask ops/sql/effects instead.
+// tables or columns a statement changes, ask ops/pg/effects instead.
 var updateReaders = map[string]string{
-	"ops/sql/effects": "says what statements do",
-	"ops/sql/script":  "classifies statements, and finds secrets in their values",
-	"ops/sql/sqltree": "returns conditions and assigned values",
+	"ops/pg/effects": "says what statements do",
+	"ops/pg/script":  "classifies statements, and finds secrets in their values",
+	"ops/pg/sqltree": "returns conditions and assigned values",
 
-	"commands/migrations":      "parses the values that somebody gives for an Undo",
-	"commands/rows":            "chooses the verb for one statement",
-	"ops/migrate/apply":        "builds the query that finds locked rows",
-	"ops/postgres/explain":     "rewrites a statement for its plan",
-	"ops/query":                "refuses every write",
-	"ops/review/compare":       "finds the privileges that live statements need",
-	"ops/review/lint":          "builds queries from conditions and assigned values",
-	"ops/review/lint/locking":  "predicts locks from conditions",
-	"ops/review/lint/safersql": "rewrites a statement in batches",
-	"ops/review/rehearse":      "rewrites statements to probe rows",
-	"ops/tablerows":            "rewrites a statement to save its rows",
+	"commands/migrations":                 "parses the values that somebody gives for an Undo",
+	"commands/rows":                       "chooses the verb for one statement",
+	"ops/migrations/apply":                "builds the query that finds locked rows",
+	"ops/status/postgres/explain":         "rewrites a statement for its plan",
+	"ops/rows/query":                      "refuses every write",
+	"ops/migrations/review/compare":       "finds the privileges that live statements need",
+	"ops/migrations/review/lint":          "builds queries from conditions and assigned values",
+	"ops/migrations/review/lint/locking":  "predicts locks from conditions",
+	"ops/migrations/review/lint/safersql": "rewrites a statement in batches",
+	"ops/migrations/review/rehearse":      "rewrites statements to probe rows",
+	"ops/rows/edit":                       "rewrites a statement to save its rows",
 }
 
 func TestOnlyListedPackagesInspectUpdates(t *testing.T) {
@@ -45,7 +45,7 @@ func TestOnlyListedPackagesInspectUpdates(t *testing.T) {
 		folder := filepath.ToSlash(filepath.Dir(file))
 		isFound[folder] = true
 		if updateReaders[folder] == "" {
-			t.Errorf("%s inspects UpdateStmt: ask ops/sql/effects what a statement changes", file)
+			t.Errorf("%s inspects UpdateStmt: ask ops/pg/effects what a statement changes", file)
 		}
 	}
 

@@ -17,7 +17,7 @@ var redisClientPattern = regexp.MustCompile(`\bredis\.(Universal|Cluster)?Client
 // Go compiles the client's methods again in each package that can reach its type, which takes seconds.
 func TestOnlyFilesBehindInterfacesNameTheRedisClient(t *testing.T) {
 	t.Parallel()
-	want := []string{"ops/coordination/redis.go", "ops/redis/connection.go"}
+	want := []string{"ops/state/coordination/redis.go", "ops/status/redis/connection.go"}
 
 	var got []string
 	for file := range importsOfAll(t) {

@@ -60,8 +60,8 @@ func scanIDs(t *testing.T) *idScanner {
 		positions: token.NewFileSet(), constants: map[string]string{}, idFunctions: map[string]bool{},
 	}
 	commands := s.parseFolders(t, "..")
-	checks := s.parseFolders(t, "../../ops/postgres", "../../ops/redis", "../../ops/endpoint", "../../ops/secrets",
-		"../../ops/problem")
+	checks := s.parseFolders(t, "../../ops/status/postgres", "../../ops/status/redis", "../../ops/status/endpoint",
+		"../../ops/status/problem", "../../ops/text/secrets", "../../ops/pg/errorcause", "../../ops/pg/connect")
 
 	inspectFiles(slices.Concat(checks, commands), s.collectDeclaration)
 	inspectFiles(slices.Concat(checks, commands), s.checkTopic)

@@ -8,9 +8,9 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/loss"
+	"github.com/dbbot/dbbot/ops/backup/loss"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // KeepCommand protects a backup from the retention rules. With a table, it lets dbbot watch that table again.

@@ -11,8 +11,8 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 func TestBackupKeepReleaseAndDeleteCallStoreAndReturnItsErrors(t *testing.T) {

@@ -10,9 +10,9 @@ import (
 	"github.com/dbbot/dbbot/commands/backups"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/service"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 func TestBackupListShowsBackupsProblemsAndRestoreButtons(t *testing.T) {

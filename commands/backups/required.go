@@ -5,8 +5,8 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // TakeRequiredBackup takes the backup that a change requires. consequence begins the error if the backup fails, for example "Nothing

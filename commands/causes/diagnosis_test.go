@@ -10,10 +10,10 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/postgres/checks"
-	"github.com/dbbot/dbbot/ops/postgres/errorcause"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/pg/errorcause"
+	"github.com/dbbot/dbbot/ops/status/postgres"
+	"github.com/dbbot/dbbot/ops/status/postgres/checks"
 )
 
 func newDatabase(status postgres.Status, address string) causes.Database {
@@ -60,7 +60,7 @@ func TestMissingTableLeadsToPendingMigrations(t *testing.T) {
 	database.PendingMigrations = 2
 	expectFirstAnswer(t, "pending", diagnose(`relation "carts" does not exist`, database), "2 migrations are pending", "migrate plan orders")
 
-	database.UndoneMigrations = []migrate.UndoneMigration{{Name: "3_b", Request: 7}, {Name: "4_c", Request: 7}}
+	database.UndoneMigrations = []planner.UndoneMigration{{Name: "3_b", Request: 7}, {Name: "4_c", Request: 7}}
 	expectFirstAnswer(t, "undone", diagnose(`relation "carts" does not exist`, database),
 		"Request #7 has undone 3_b, 4_c.", "Revert their commits")
 }

@@ -10,11 +10,11 @@ import (
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/postgres/errorcause"
-	"github.com/dbbot/dbbot/ops/postgres/explain"
-	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/pg/errorcause"
+	"github.com/dbbot/dbbot/ops/status/postgres"
+	"github.com/dbbot/dbbot/ops/status/postgres/explain"
+	"github.com/dbbot/dbbot/ops/status/problem"
 )
 
 // Database is what dbbot has read from one database in which the error may have happened.
@@ -31,7 +31,7 @@ type Database struct {
 
 	KnowsMigrations   bool // dbbot has compared the database with its migration folder
 	PendingMigrations int
-	UndoneMigrations  []migrate.UndoneMigration // among the pending ones
+	UndoneMigrations  []planner.UndoneMigration // among the pending ones
 	SuspendsWhenIdle  bool
 }
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/postgres/checks"
+	"github.com/dbbot/dbbot/ops/status/postgres/checks"
 )
 
 func TestPossibleCauseIsShownBeforeTheFailingApplication(t *testing.T) {

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dbbot/dbbot/ops/migrations/release"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
-	"github.com/dbbot/dbbot/ops/release"
-	"github.com/dbbot/dbbot/ops/task"
+	"github.com/dbbot/dbbot/ops/rules/task"
 )
 
 // switchRecords has the promotions and rollbacks of each application, because Vercel tells only the last one.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // CommandInfo declares a command. The help, the suggestions after a typing error, the policy check, the README's table and the golden

@@ -5,15 +5,15 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/status/postgres"
+	"github.com/dbbot/dbbot/ops/status/problem"
 )
 
 // Database is what the configuration says about one database.
 type Database struct {
-	Migrations       migrate.Folder       // without a Tool if no migrations are configured
+	Migrations       planner.Folder       // without a Tool if no migrations are configured
 	Backups          *BackupRules         // nil if no store is configured
 	LocalCopies      *LocalCopies         // nil unless dbbot can change this production database, and it has no store
 	Provider         restorepoint.Service // nil if its provider cannot return to an earlier moment
@@ -52,7 +52,7 @@ func (d Database) HasMigrations() bool { return d.Migrations.Tool != "" }
 
 // HasMergedModels reports whether dbbot compares the models on a branch with the migrations.
 func (d Database) HasMergedModels() bool {
-	return d.Migrations.Tool == migrate.Prisma && d.Migrations.Repository != nil
+	return d.Migrations.Tool == planner.Prisma && d.Migrations.Repository != nil
 }
 
 // DescribeCheckInterval returns "every minute" or "every 10 s".

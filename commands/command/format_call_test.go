@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/commands/command"
-	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // Every command that dbbot writes must mean the same when people type it, whatever the name of the database.

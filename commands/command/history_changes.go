@@ -7,7 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/toolhistory"
+	"github.com/dbbot/dbbot/ops/pg/toolhistory"
 )
 
 // HistoryReader reads the migration histories of a live database, whichever tools write them.

@@ -8,31 +8,31 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 )
 
 // StatusFetchWait is how long a status waits for the newest commit. The fetch then goes on for the next status.
 const StatusFetchWait = 1500 * time.Millisecond
 
-type FolderLoader func() (migrate.MigrationSet, error)
+type FolderLoader func() (planner.MigrationSet, error)
 
 // folderLoads lets concurrent readers of a folder share one reading. If the disk hangs, only one thread waits for it
 // instead of one for each question.
 var folderLoads singleflight.Group
 
 type loadedFolder struct {
-	set   migrate.MigrationSet
+	set   planner.MigrationSet
 	panic any // with its stack; LoadFolder repeats it in the caller's goroutine
 }
 
 // LoadFolderForStatus prefers the last known folder to a slow fetch.
-func LoadFolderForStatus(ctx context.Context, folder migrate.Folder) (migrate.MigrationSet, error) {
+func LoadFolderForStatus(ctx context.Context, folder planner.Folder) (planner.MigrationSet, error) {
 	folder.MaxFetchWait = StatusFetchWait
 	return LoadFolder(ctx, folder, folder.Load)
 }
 
 // LoadFolder returns when ctx ends, even if the disk hangs.
-func LoadFolder(ctx context.Context, folder migrate.Folder, load FolderLoader) (none migrate.MigrationSet, _ error) {
+func LoadFolder(ctx context.Context, folder planner.Folder, load FolderLoader) (none planner.MigrationSet, _ error) {
 	key := fmt.Sprintf("%s %s %s %p %s %t %s", folder.Tool, folder.Dir, folder.Revision, folder.Repository,
 		folder.MaxFetchWait, folder.IsAfterMerge, folder.BaseBranch)
 	done := folderLoads.DoChan(key, func() (_ any, err error) {

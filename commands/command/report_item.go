@@ -6,7 +6,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/status/problem"
 )
 
 // Item is the layout of one paragraph of a report: a problem, or a finding that is worse than OK, with its buttons.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/postgres/checks"
+	"github.com/dbbot/dbbot/ops/status/postgres/checks"
 )
 
 // MaxOverviewSections is how many reports get a section of their own, because nobody reads more on a phone. If there are more

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/dbbot/dbbot/ops/alarm"
-	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/status/alarm"
+	"github.com/dbbot/dbbot/ops/status/problem"
 )
 
 // alarmsTimeout limits the wait for the state database, without which people must still find their data.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/command"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/platform/logsource"
 	"github.com/dbbot/dbbot/ops/platform/sentry"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
@@ -92,13 +92,13 @@ func newDeployment(id, subject string, hours int) vercel.Deployment {
 
 // NewAppProject is an application with four releases. Its database lost a column between the first two.
 func NewAppProject(t *testing.T) (*Project, *FakeDeployments) {
-	s := NewProject(t, migrate.Prisma, map[string]string{
+	s := NewProject(t, planner.Prisma, map[string]string{
 		"20261130_first/migration.sql":     "CREATE TABLE orders (id bigint, note text);",
 		"20261201_drop_note/migration.sql": "ALTER TABLE orders DROP COLUMN note;",
 		"20261202_gifts/migration.sql":     "ALTER TABLE orders ADD COLUMN gift text;",
 	})
 	ended := func(hours int) *time.Time { return new(Noon.Add(time.Duration(hours) * time.Hour)) }
-	s.History = migrate.History{Tool: migrate.Prisma, Rows: []migrate.HistoryRow{
+	s.History = planner.History{Tool: planner.Prisma, Rows: []planner.HistoryRow{
 		{Name: "20261130_first", Finished: ended(-9)},
 		{Name: "20261201_drop_note", Finished: ended(2)},
 		{Name: "20261202_gifts", Finished: ended(5)},

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/status/postgres"
 )
 
 type FakeReadiness map[string]postgres.ReadinessReport

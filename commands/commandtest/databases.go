@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/status/postgres"
 )
 
 // FakeJSONQuerier has the JSON results of the queries in sql/, by database.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/dbbot/dbbot/ops/toolhistory"
+	"github.com/dbbot/dbbot/ops/pg/toolhistory"
 )
 
 // FakeHistories is a command.HistoryReader. Its zero value has a database without migrations.

@@ -11,28 +11,28 @@ import (
 
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/migrator"
-	"github.com/dbbot/dbbot/ops/policy"
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/review"
-	"github.com/dbbot/dbbot/ops/review/lint"
-	"github.com/dbbot/dbbot/ops/review/lint/schema"
-	"github.com/dbbot/dbbot/ops/review/rehearse"
-	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
+	"github.com/dbbot/dbbot/ops/migrations/runner"
+	"github.com/dbbot/dbbot/ops/pg/toolhistory"
+	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/policy"
+	"github.com/dbbot/dbbot/ops/status/postgres"
 	"github.com/dbbot/dbbot/ops/testkit"
-	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // FakeMigrator is a database with a migration history and facts. It remembers what ran there.
 type FakeMigrator struct {
 	Server      apply.Server
-	History     migrate.History
+	History     planner.History
 	Watched     toolhistory.State
 	Facts       schema.Facts
-	Drift       migrate.Drift
+	Drift       planner.Drift
 	Trace       rehearse.Trace // result of Rehearse
 	DriftErr    error          // result of ReadDrift
 	HistoryErr  error          // result of ReadHistory
@@ -50,20 +50,20 @@ type FakeMigrator struct {
 	HistoryWrites []string
 }
 
-func (f *FakeMigrator) ReadHistory(context.Context, string) (apply.Server, migrate.History, error) {
+func (f *FakeMigrator) ReadHistory(context.Context, string) (apply.Server, planner.History, error) {
 	return f.Server, f.History, f.HistoryErr
 }
 
 // ReadStatements returns the rows of History.
-func (f *FakeMigrator) ReadStatements(context.Context, string, []string) ([]migrate.HistoryRow, error) {
+func (f *FakeMigrator) ReadStatements(context.Context, string, []string) ([]planner.HistoryRow, error) {
 	return f.History.Rows, f.HistoryErr
 }
 
-func (f *FakeMigrator) NewSession(string) migrator.Session { return fakeSession{f} }
+func (f *FakeMigrator) NewSession(string) runner.Session { return fakeSession{f} }
 
 type fakeSession struct{ migrator *FakeMigrator }
 
-func (f fakeSession) ReadHistory(ctx context.Context) (apply.Server, migrate.History, error) {
+func (f fakeSession) ReadHistory(ctx context.Context) (apply.Server, planner.History, error) {
 	return f.migrator.ReadHistory(ctx, "")
 }
 
@@ -71,11 +71,11 @@ func (f fakeSession) ReadWatchedHistory(context.Context) (apply.Server, toolhist
 	return f.migrator.Server, f.migrator.Watched, f.migrator.HistoryErr
 }
 
-func (f fakeSession) ReadDrift(context.Context) (migrate.Drift, error) {
+func (f fakeSession) ReadDrift(context.Context) (planner.Drift, error) {
 	return f.migrator.Drift, f.migrator.DriftErr
 }
 
-func (f fakeSession) TrackDrift(ctx context.Context, _ func() error) (migrate.Drift, error) {
+func (f fakeSession) TrackDrift(ctx context.Context, _ func() error) (planner.Drift, error) {
 	return f.ReadDrift(ctx)
 }
 
@@ -85,7 +85,7 @@ func (f fakeSession) ReadFacts(_ context.Context, names []string, steps []lint.P
 }
 
 // RunReadOnly has no rows to read.
-func (f fakeSession) RunReadOnly(context.Context, tablerows.TxFunc) (apply.Server, error) {
+func (f fakeSession) RunReadOnly(context.Context, edit.TxFunc) (apply.Server, error) {
 	return f.migrator.Server, nil
 }
 
@@ -96,11 +96,11 @@ func (f fakeSession) Rehearse(_ context.Context, _ []lint.ParsedStep, origin rev
 
 func (fakeSession) Close() {}
 
-func (*FakeMigrator) AwaitTables(context.Context, migrator.Run) (apply.Report, error) {
+func (*FakeMigrator) AwaitTables(context.Context, runner.Run) (apply.Report, error) {
 	return apply.Report{}, nil
 }
 
-func (f *FakeMigrator) RunSteps(_ context.Context, run migrator.Run) (apply.Report, error) {
+func (f *FakeMigrator) RunSteps(_ context.Context, run runner.Run) (apply.Report, error) {
 	f.RanSteps = run.Steps
 	f.Identity = run.Identity
 	run.Progress("0004: ALTER TABLE, statement 1 of 1", 0, 1)
@@ -124,14 +124,14 @@ func (f *FakeMigrator) EditHistory(
 
 type fakeHistoryWriter struct{ migrator *FakeMigrator }
 
-func (f fakeHistoryWriter) ReadHistory(context.Context) (migrate.History, error) {
+func (f fakeHistoryWriter) ReadHistory(context.Context) (planner.History, error) {
 	return f.migrator.History, nil
 }
 
-func (f fakeHistoryWriter) AcceptDifferences(_ context.Context, all []migrate.Migration) error {
-	f.migrator.HistoryWrites = append(f.migrator.HistoryWrites, "accept "+strings.Join(migrate.Names(all), " "))
+func (f fakeHistoryWriter) AcceptDifferences(_ context.Context, all []planner.Migration) error {
+	f.migrator.HistoryWrites = append(f.migrator.HistoryWrites, "accept "+strings.Join(planner.Names(all), " "))
 	for _, m := range all {
-		a := migrate.AcceptedDifference{Name: m.Name}
+		a := planner.AcceptedDifference{Name: m.Name}
 		if m.Up != nil {
 			a.Sum = m.Up.Sum
 		}
@@ -145,7 +145,7 @@ func (f fakeHistoryWriter) ForceVersion(_ context.Context, version string) error
 	return nil
 }
 
-func (f fakeHistoryWriter) MarkAppliedOrRolledBack(_ context.Context, m migrate.Migration, applied bool) error {
+func (f fakeHistoryWriter) MarkAppliedOrRolledBack(_ context.Context, m planner.Migration, applied bool) error {
 	how := "rolled back"
 	if applied {
 		how = "applied"
@@ -154,8 +154,8 @@ func (f fakeHistoryWriter) MarkAppliedOrRolledBack(_ context.Context, m migrate.
 	return nil
 }
 
-func (f fakeHistoryWriter) BaselineMigrations(_ context.Context, all []migrate.Migration) error {
-	f.migrator.HistoryWrites = append(f.migrator.HistoryWrites, "baseline "+strings.Join(migrate.Names(all), " "))
+func (f fakeHistoryWriter) BaselineMigrations(_ context.Context, all []planner.Migration) error {
+	f.migrator.HistoryWrites = append(f.migrator.HistoryWrites, "baseline "+strings.Join(planner.Names(all), " "))
 	return nil
 }
 
@@ -177,7 +177,7 @@ var MigrationFiles = map[string]string{
 	"0006_forget.up.sql": "ALTER TABLE orders DROP COLUMN total;\n", "0007-typo.up.sql": "SELECT 1;",
 }
 
-func NewProject(t testing.TB, tool migrate.Tool, files map[string]string) *Project {
+func NewProject(t testing.TB, tool planner.Tool, files map[string]string) *Project {
 	t.Helper()
 	s := &Project{
 		Dir: t.TempDir(),
@@ -188,14 +188,14 @@ func NewProject(t testing.TB, tool migrate.Tool, files map[string]string) *Proje
 	for path, sql := range files {
 		s.WriteFile(t, path, sql)
 	}
-	s.History = migrate.History{Tool: tool, Rows: []migrate.HistoryRow{{Version: "3"}}}
+	s.History = planner.History{Tool: tool, Rows: []planner.HistoryRow{{Version: "3"}}}
 	s.Facts = schema.Facts{Version: 15, SearchPath: []string{"public"}, Tables: map[string]schema.Table{
 		"public.orders": {
 			Kind: schema.OrdinaryTable, Rows: 2_400_000, Bytes: 240_000_000, ScansPerSecond: 12, LongestTransaction: 3 * time.Minute,
 			Columns: []schema.Column{{Name: "id", Type: "bigint"}, {Name: "total", Type: "numeric"}},
 		},
 	}}
-	s.Databases = map[string]command.Database{"orders": {Migrations: migrate.Folder{Tool: tool, Dir: s.Dir}}}
+	s.Databases = map[string]command.Database{"orders": {Migrations: planner.Folder{Tool: tool, Dir: s.Dir}}}
 	return s
 }
 
@@ -227,7 +227,7 @@ func NewChangePolicy(rule policy.Rule) policy.Policy {
 }
 
 // NewSampleFolder has four migrations, and a file with a typo in its name.
-func NewSampleFolder(t *testing.T) migrate.Folder {
+func NewSampleFolder(t *testing.T) planner.Folder {
 	t.Helper()
 	dir := t.TempDir()
 	for _, file := range []string{
@@ -235,5 +235,5 @@ func NewSampleFolder(t *testing.T) migrate.Folder {
 	} {
 		testkit.FailOnError(t, os.WriteFile(filepath.Join(dir, file), []byte("SELECT 1;"), 0o600))
 	}
-	return migrate.Folder{Tool: migrate.GolangMigrate, Dir: dir}
+	return planner.Folder{Tool: planner.GolangMigrate, Dir: dir}
 }

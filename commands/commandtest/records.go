@@ -3,8 +3,8 @@ package commandtest
 import (
 	"context"
 
-	"github.com/dbbot/dbbot/ops/alarm"
-	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/status/alarm"
 )
 
 // FakeRecords is what the state database knows about problems.

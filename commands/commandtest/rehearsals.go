@@ -4,10 +4,10 @@ import (
 	"context"
 	"time"
 
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/review/lint"
-	"github.com/dbbot/dbbot/ops/review/lint/locking"
-	"github.com/dbbot/dbbot/ops/review/rehearse"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/locking"
+	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
 )
 
 // FakeRehearser enables rehearsals. FakeMigrator has the trace of the one on the schema.
@@ -28,7 +28,7 @@ func (f FakeRehearser) NeedsBackup(context.Context, string, []lint.ParsedStep) (
 	return false, nil
 }
 
-func (f FakeRehearser) RehearseOnRows(context.Context, string, migrate.Status, []lint.ParsedStep) rehearse.Trace {
+func (f FakeRehearser) RehearseOnRows(context.Context, string, planner.Status, []lint.ParsedStep) rehearse.Trace {
 	return f.OnRows
 }
 

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/command"
-	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
+	"github.com/dbbot/dbbot/ops/rules/audit"
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
 	"github.com/dbbot/dbbot/ops/testkit/tasktest"
 )
@@ -29,7 +29,7 @@ func (*FakeBranch) Address() string { return "/shop" }
 
 func (*FakeBranch) FindCommonAncestor(string, string) (string, error) { return "", nil }
 
-func (*FakeBranch) FindBaseBranch(migrate.Commit) string { return "" }
+func (*FakeBranch) FindBaseBranch(planner.Commit) string { return "" }
 
 func (*FakeBranch) HasOwnCommit(context.Context, string) (bool, error) { return true, nil }
 
@@ -37,7 +37,7 @@ func (*FakeBranch) HasRecentAncestor(_ context.Context, commit, other string) (b
 	return CommitNumber(other) <= CommitNumber(commit), nil
 }
 
-func (*FakeBranch) ListPushes(context.Context, migrate.Commit) ([]migrate.Push, error) {
+func (*FakeBranch) ListPushes(context.Context, planner.Commit) ([]planner.Push, error) {
 	return nil, nil
 }
 
@@ -49,7 +49,7 @@ func (*FakeBranch) FindAuthorLogin(context.Context, string) (string, error) {
 	return "", nil
 }
 
-func (f *FakeBranch) ReadFolderOrLastKnown(_, at string, _ time.Duration) (fs.FS, migrate.Commit, error) {
+func (f *FakeBranch) ReadFolderOrLastKnown(_, at string, _ time.Duration) (fs.FS, planner.Commit, error) {
 	files := fstest.MapFS{}
 	count := (*f)[CommitNumber(at)]
 	if at == "" {
@@ -58,7 +58,7 @@ func (f *FakeBranch) ReadFolderOrLastKnown(_, at string, _ time.Duration) (fs.FS
 	for n := range count {
 		files[fmt.Sprintf("%04d_step.up.sql", n+1)] = &fstest.MapFile{Data: []byte("SELECT 1;")}
 	}
-	return files, migrate.Commit{ID: at}, nil
+	return files, planner.Commit{ID: at}, nil
 }
 
 // ReleaseFixture is an application whose builds wait for their migrations. Its methods simulate everything that can happen to it.
@@ -84,7 +84,7 @@ func NewReleaseFixture(t testing.TB) (*ReleaseFixture, func()) {
 func NewReleaseFixtureWith(t testing.TB, project vercel.Config) (*ReleaseFixture, func()) {
 	t.Helper()
 	r := &ReleaseFixture{
-		Project: NewProject(t, migrate.GolangMigrate, nil), Branch: FakeBranch{1}, ready: map[int]bool{},
+		Project: NewProject(t, planner.GolangMigrate, nil), Branch: FakeBranch{1}, ready: map[int]bool{},
 		Vercel: &emulator.Vercel{Token: "token", Project: "web", Domain: "shop.example.com"},
 	}
 	server := httptest.NewServer(r.Vercel)
@@ -94,7 +94,7 @@ func NewReleaseFixtureWith(t testing.TB, project vercel.Config) (*ReleaseFixture
 		Deployments: vercel.New(project),
 	}
 	Configure(r.Databases, "orders", func(d *command.Database) {
-		d.Migrations = migrate.Folder{Tool: migrate.GolangMigrate, Dir: "db", Repository: &r.Branch}
+		d.Migrations = planner.Folder{Tool: planner.GolangMigrate, Dir: "db", Repository: &r.Branch}
 	})
 	r.MigrateTo(1)
 	r.StartBuild(0)
@@ -105,7 +105,7 @@ func NewReleaseFixtureWith(t testing.TB, project vercel.Config) (*ReleaseFixture
 }
 
 func (r *ReleaseFixture) MigrateTo(to int) {
-	r.History.Rows = []migrate.HistoryRow{{Version: strconv.Itoa(to)}}
+	r.History.Rows = []planner.HistoryRow{{Version: strconv.Itoa(to)}}
 }
 
 func (r *ReleaseFixture) Version() int { n, _ := strconv.Atoi(r.History.Rows[0].Version); return n }

@@ -8,11 +8,11 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/audit"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/audit"
 )
 
-// FakeAudit filters entries like ops/statedb, and records the filters.
+// FakeAudit filters entries like ops/state/storage, and records the filters.
 type FakeAudit struct {
 	Entries    []audit.Entry
 	LastFilter *audit.Filter

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/status/postgres"
 )
 
 // GoodReadiness is a database without any problem.
@@ -78,7 +78,7 @@ func HealthyStatus(target ops.Target) postgres.Status {
 	}
 	s.Size.Value = postgres.Size{Bytes: 13 << 30, Growth: &postgres.Growth{Bytes: 40 << 20, Period: 60 * Minutes}}
 	s.Statements.Value.IsTracked = true
-	s.MigrationHistory.Value = migrate.History{Rows: []migrate.HistoryRow{{Version: "2"}}}
+	s.MigrationHistory.Value = planner.History{Rows: []planner.HistoryRow{{Version: "2"}}}
 	s.LatentRisks = GoodReadiness(target).LatentRisks
 	return s
 }

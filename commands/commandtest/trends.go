@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/dbbot/dbbot/ops/trend"
+	"github.com/dbbot/dbbot/ops/status/trend"
 )
 
 // FakeTrends has the same history for every database.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	. "github.com/dbbot/dbbot/commands/commandtest"
-	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/status/postgres"
 )
 
 func connectionsOf(s postgres.Status) postgres.ConnectionReport {

@@ -10,7 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/postgres/diagnose"
+	"github.com/dbbot/dbbot/ops/status/postgres/diagnose"
 )
 
 // DiagnoseAddressFunc checks the network path to an address that a person typed.

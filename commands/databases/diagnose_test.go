@@ -12,7 +12,7 @@ import (
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/postgres/diagnose"
+	"github.com/dbbot/dbbot/ops/status/postgres/diagnose"
 )
 
 // fakeDiagnoser has a diagnosis for each database. It records the addresses that people typed.

@@ -12,10 +12,10 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/postgres/backends"
-	"github.com/dbbot/dbbot/ops/postgres/checks"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/status/postgres"
+	"github.com/dbbot/dbbot/ops/status/postgres/backends"
+	"github.com/dbbot/dbbot/ops/status/postgres/checks"
 )
 
 // SessionEnder reads one session, and ends it or its query. Its errors are *ops.Error. They wrap ops.ErrUnavailable or ops.ErrOutcomeUnclear

@@ -7,7 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
 )
 
 func TestWaitingCardSaysWhyItKnowsLittleAboutTheBlocker(t *testing.T) {

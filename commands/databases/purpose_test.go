@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/status/postgres"
 )
 
 func TestOnlyATypedCommandEndsThePurposeOfASession(t *testing.T) {

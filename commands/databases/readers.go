@@ -5,10 +5,10 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/postgres/diagnose"
-	"github.com/dbbot/dbbot/ops/postgres/explain"
-	"github.com/dbbot/dbbot/ops/postgres/load"
+	"github.com/dbbot/dbbot/ops/status/postgres"
+	"github.com/dbbot/dbbot/ops/status/postgres/diagnose"
+	"github.com/dbbot/dbbot/ops/status/postgres/explain"
+	"github.com/dbbot/dbbot/ops/status/postgres/load"
 )
 
 // Readers read the team's databases. They are functions, so that a test sets only those that it needs.

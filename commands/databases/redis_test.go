@@ -7,7 +7,7 @@ import (
 
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/redis"
+	"github.com/dbbot/dbbot/ops/status/redis"
 )
 
 func TestRedisAnswerShowsFindingsOrOutage(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/status/alarm"
 )
 
 // TaskReader reads the state of the alarms, which has the results of dbbot's background tasks.

@@ -9,8 +9,8 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/platform/statuspage"
-	"github.com/dbbot/dbbot/ops/redis"
-	"github.com/dbbot/dbbot/ops/trend"
+	"github.com/dbbot/dbbot/ops/status/redis"
+	"github.com/dbbot/dbbot/ops/status/trend"
 )
 
 // Tools has what the commands of this package need.

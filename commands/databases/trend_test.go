@@ -10,7 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/trend"
+	"github.com/dbbot/dbbot/ops/status/trend"
 )
 
 func int64Pointer(n int64) *int64 { return &n }

@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/status/postgres"
+	"github.com/dbbot/dbbot/ops/status/problem"
 )
 
 // observeBlockedSessions also notices a lock for which no single session waits long, because requests time out. Such a

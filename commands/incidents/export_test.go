@@ -2,7 +2,7 @@ package incidents
 
 import (
 	"github.com/dbbot/dbbot/commands/parse"
-	"github.com/dbbot/dbbot/ops/endpoint"
+	"github.com/dbbot/dbbot/ops/status/endpoint"
 )
 
 // The tests in package incidents_test use these private names.

@@ -15,12 +15,12 @@ import (
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
-	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/platform/sentry"
-	"github.com/dbbot/dbbot/ops/postgres/checks"
-	"github.com/dbbot/dbbot/ops/postgres/load"
-	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/status/alarm"
+	"github.com/dbbot/dbbot/ops/status/postgres/checks"
+	"github.com/dbbot/dbbot/ops/status/postgres/load"
+	"github.com/dbbot/dbbot/ops/status/problem"
 )
 
 // FollowUpDuration is how long after a change dbbot looks for new problems.

@@ -8,8 +8,8 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/endpoint"
-	"github.com/dbbot/dbbot/ops/hostvar"
+	"github.com/dbbot/dbbot/ops/status/endpoint"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 func HealthCommand(t Tools) command.Command {

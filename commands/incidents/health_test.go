@@ -7,7 +7,7 @@ import (
 
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/endpoint"
+	"github.com/dbbot/dbbot/ops/status/endpoint"
 )
 
 func TestHealthCommandShowsHealthyFailingAndMissingEndpoints(t *testing.T) {

@@ -9,11 +9,11 @@ import (
 
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/watched"
-	"github.com/dbbot/dbbot/ops/release"
-	"github.com/dbbot/dbbot/ops/task"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/release"
+	"github.com/dbbot/dbbot/ops/migrations/watched"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/task"
 )
 
 // LaterChange has followed a request on the same database. Problems that begin after it do not count for the request.
@@ -107,7 +107,7 @@ func (ch *ChangeHistory) listLaterReleases(r approval.Request) (later []LaterCha
 	// The gate remembers only its newest commit.
 	if len(all) == 0 && ch.Gate.ReleasedAt.After(r.EndedAt) && !strings.HasPrefix(ch.Gate.Released, change.Name.Text) {
 		later = append(later, LaterChange{
-			Name:                       "release " + migrate.Commit{ID: ch.Gate.Released}.ShortID(),
+			Name:                       "release " + planner.Commit{ID: ch.Gate.Released}.ShortID(),
 			At:                         ch.Gate.ReleasedAt,
 			mayHaveUnknownPredecessors: true,
 		})

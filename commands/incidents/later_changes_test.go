@@ -11,15 +11,15 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/watched"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/release"
+	"github.com/dbbot/dbbot/ops/migrations/watched"
 	"github.com/dbbot/dbbot/ops/platform/sentry"
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/postgres/load"
-	"github.com/dbbot/dbbot/ops/problem"
-	"github.com/dbbot/dbbot/ops/release"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/status/alarm"
+	"github.com/dbbot/dbbot/ops/status/postgres"
+	"github.com/dbbot/dbbot/ops/status/postgres/load"
+	"github.com/dbbot/dbbot/ops/status/problem"
 )
 
 var noChange incidents.LaterChange
@@ -137,7 +137,7 @@ type evidence struct {
 func followMigration(t *testing.T, e evidence, next incidents.LaterChange) incidents.FollowUp {
 	t.Helper()
 	s, _ := newAppFixture(t)
-	s.History.RecordedSteps = []migrate.RecordedStep{{Request: 12, Name: "20261201_drop_note"}}
+	s.History.RecordedSteps = []planner.RecordedStep{{Request: 12, Name: "20261201_drop_note"}}
 	issues := &FakeIssues{}
 	if e.issue.Title != "" {
 		issues.Issues = []sentry.Issue{e.issue}

@@ -9,10 +9,10 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/postgres/checks"
-	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/status/postgres"
+	"github.com/dbbot/dbbot/ops/status/postgres/checks"
+	"github.com/dbbot/dbbot/ops/status/problem"
 )
 
 // findKindOfFinding returns the kind that a critical finding opens, so that an alarm has the thresholds of the status.
@@ -65,7 +65,7 @@ func (t Tools) ObserveStatus(s postgres.Status) []problem.Problem {
 	observations = append(observations, t.observeOtherFindings(s, all, observations)...)
 	markSessionSource(observations, seesSessions)
 
-	history, hasHistory := s.MigrationHistory.Value.(migrate.History)
+	history, hasHistory := s.MigrationHistory.Value.(planner.History)
 	if hasHistory && s.MigrationHistory.Fault == nil {
 		observations = append(observations, observeMigrations(s.Target, history))
 	}
@@ -162,9 +162,9 @@ func (t Tools) addFix(observation *problem.Problem, target ops.Target, fix ops.T
 	observation.Suggestion = &ops.Suggestion{Name: button.Name, Call: button.Call}
 }
 
-func observeMigrations(target ops.Target, history migrate.History) problem.Problem {
+func observeMigrations(target ops.Target, history planner.History) problem.Problem {
 	observation := problem.Problem{Database: target.Database, Kind: problem.MigrationUnfinished}
-	failed := migrate.MigrationSet{Tool: history.Tool}.CompareWith(history).Failed
+	failed := planner.MigrationSet{Tool: history.Tool}.CompareWith(history).Failed
 	if len(failed) > 0 {
 		observation.Summary = "migration " + answer.JoinNames(failed) +
 			" is unfinished, and no other migrations run until this is fixed"

@@ -10,10 +10,10 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/commands/rows"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/policy"
-	"github.com/dbbot/dbbot/ops/postgres/explain"
-	"github.com/dbbot/dbbot/ops/trend"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/policy"
+	"github.com/dbbot/dbbot/ops/status/postgres/explain"
+	"github.com/dbbot/dbbot/ops/status/trend"
 )
 
 // statementReading returns the reading at a time, of a statement that got slower at noon, as the server sends it.

@@ -7,12 +7,12 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/postgres/checks"
-	"github.com/dbbot/dbbot/ops/postgres/load"
-	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/status/postgres"
+	"github.com/dbbot/dbbot/ops/status/postgres/checks"
+	"github.com/dbbot/dbbot/ops/status/postgres/load"
+	"github.com/dbbot/dbbot/ops/status/problem"
 )
 
 // newFailingStatus blames request #13, the last one before the failure.
@@ -70,7 +70,7 @@ func TestStatusBlamesTheMigrationThatDroppedWhatTheErrorNames(t *testing.T) {
 
 	for _, tt := range laterRequestCases {
 		s, _ := newAppFixture(t)
-		s.History.RecordedSteps = []migrate.RecordedStep{{Request: 12, Name: "20261201_drop_note"}}
+		s.History.RecordedSteps = []planner.RecordedStep{{Request: 12, Name: "20261201_drop_note"}}
 		s.Tools.Requests = listedRequests{list: []approval.Request{newSucceededRequest(13, tt.path, 1), migration}}
 		read := func(context.Context, string) postgres.Status { return newFailingStatus(tt.message, 2) }
 

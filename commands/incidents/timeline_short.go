@@ -8,7 +8,7 @@ import (
 	"github.com/dbbot/dbbot/commands/problems"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/review/lint/breaking"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/breaking"
 )
 
 // maxShortEvents is how many of the latest events a short timeline has.

@@ -13,11 +13,11 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
-	"github.com/dbbot/dbbot/ops/endpoint"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/status/alarm"
+	"github.com/dbbot/dbbot/ops/status/endpoint"
+	"github.com/dbbot/dbbot/ops/status/postgres"
+	"github.com/dbbot/dbbot/ops/status/problem"
 )
 
 type fakeAlarms alarm.State
@@ -79,7 +79,7 @@ func TestWatchListsAlarmsThatBelongToNoDatabase(t *testing.T) {
 	}
 }
 
-// These tests check the alarm conditions of a reading. The tests of ops/postgres and cmd/dbbot check that a real server gives
+// These tests check the alarm conditions of a reading. The tests of ops/status/postgres and cmd/dbbot check that a real server gives
 // such readings.
 func TestOnlyCriticalReadingsBecomeAlarmProblems(t *testing.T) {
 	status := func(modify func(*postgres.Status)) postgres.Status {
@@ -99,7 +99,7 @@ func TestOnlyCriticalReadingsBecomeAlarmProblems(t *testing.T) {
 		}), "replication: replica b is 2 min behind"},
 		"only a warning": {status(func(s *postgres.Status) { s.Wraparound.Value.XIDAge = 1_200_000_000 }), ""},
 		"unfinished migration of Supabase": {status(func(s *postgres.Status) {
-			s.MigrationHistory.Value = migrate.History{Tool: migrate.Supabase, Rows: []migrate.HistoryRow{{Version: "20240102000000"}, {Version: "20240103000000", Name: "20240103000000_c", Dirty: true}}}
+			s.MigrationHistory.Value = planner.History{Tool: planner.Supabase, Rows: []planner.HistoryRow{{Version: "20240102000000"}, {Version: "20240103000000", Name: "20240103000000_c", Dirty: true}}}
 		}), "migration: migration 20240103000000_c is unfinished, and no other migrations run until this is fixed"},
 	} {
 		var got []string

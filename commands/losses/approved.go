@@ -12,12 +12,12 @@ import (
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/commands/rows"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/backup/loss"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
-	"github.com/dbbot/dbbot/ops/loss"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/sql/effects"
-	"github.com/dbbot/dbbot/ops/sql/script"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/pg/effects"
+	"github.com/dbbot/dbbot/ops/pg/script"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // startedStates are those of requests that may have changed something.
@@ -111,7 +111,7 @@ func judgeRequest(r approval.Request, readFolder func() folder) loss.Approved {
 
 // folder has the migrations of a database, and a reader that knows the functions that they create.
 type folder struct {
-	files  []migrate.Migration
+	files  []planner.Migration
 	reader *effects.Reader
 }
 
@@ -140,8 +140,8 @@ func (f folder) judgeMigrations(r approval.Request) (all loss.Approved) {
 	}
 
 	for _, step := range plan.Steps {
-		m, _ := ops.Find(f.files, func(m migrate.Migration) bool { return m.Name == step.Name })
-		file := migrate.Step{Migration: m, Down: step.Down}.File()
+		m, _ := ops.Find(f.files, func(m planner.Migration) bool { return m.Name == step.Name })
+		file := planner.Step{Migration: m, Down: step.Down}.File()
 		switch {
 		case file != nil && file.Sum == step.Sum:
 			all = all.Add(f.judgeSQL(file.Parse()))

@@ -13,13 +13,13 @@ import (
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/loss"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/postgres/checks"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
-	"github.com/dbbot/dbbot/ops/problem"
-	"github.com/dbbot/dbbot/ops/task"
+	"github.com/dbbot/dbbot/ops/backup/loss"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/rules/task"
+	"github.com/dbbot/dbbot/ops/status/postgres"
+	"github.com/dbbot/dbbot/ops/status/postgres/checks"
+	"github.com/dbbot/dbbot/ops/status/problem"
 )
 
 type Tools struct {
@@ -115,7 +115,7 @@ func (t Tools) readContents(
 	now := loss.Reading{At: at}
 	if reading := status.MigrationHistory; reading.Fault == nil {
 		now.Watched = findCompleteState(reading.Value)
-		if history, isConfigured := reading.Value.(migrate.History); isConfigured {
+		if history, isConfigured := reading.Value.(planner.History); isConfigured {
 			now.History = &history
 		}
 	}

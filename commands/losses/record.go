@@ -7,10 +7,10 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/loss"
-	"github.com/dbbot/dbbot/ops/postgres/checks"
-	"github.com/dbbot/dbbot/ops/problem"
-	"github.com/dbbot/dbbot/ops/task"
+	"github.com/dbbot/dbbot/ops/backup/loss"
+	"github.com/dbbot/dbbot/ops/rules/task"
+	"github.com/dbbot/dbbot/ops/status/postgres/checks"
+	"github.com/dbbot/dbbot/ops/status/problem"
 )
 
 // Records has a record for each database, by its name in the configuration.

@@ -8,8 +8,8 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/release"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/release"
 )
 
 // AcceptDifferencesCommand accepts differences between the files and the history, changes outside migrations, or the
@@ -66,9 +66,9 @@ func formatAcceptCommand(target ops.Target, scope string) ops.Span {
 // differences are the things that people can accept, by the message that shows them.
 type differences struct {
 	holds     []acceptableHold
-	heldFiles []migrate.Migration // what the holds name
-	files     []migrate.Migration // the other differences between the folder and the history
-	objects   []migrate.DriftedObject
+	heldFiles []planner.Migration // what the holds name
+	files     []planner.Migration // the other differences between the folder and the history
+	objects   []planner.DriftedObject
 }
 
 func (d differences) isEmpty() bool { return len(d.holds)+len(d.files)+len(d.objects) == 0 }
@@ -118,7 +118,7 @@ func newNothingToAcceptError(scope string) error {
 	return &ops.Error{
 		Message: nothingToAcceptTexts[scope],
 		Hint:    "There is nothing to accept.",
-		Cause:   migrate.ErrNothingToAccept,
+		Cause:   planner.ErrNothingToAccept,
 	}
 }
 
@@ -142,7 +142,7 @@ func (d DatabaseMigrations) selectHolds(wanted acceptance) ([]acceptableHold, er
 func (d DatabaseMigrations) listDifferences(holds []acceptableHold) (differences, error) {
 	all := differences{holds: holds, objects: d.drift.Objects()}
 	files, err := d.Status.PlanAcceptDifferences(listOpenNames(holds)...)
-	if err != nil && !errors.Is(err, migrate.ErrNothingToAccept) {
+	if err != nil && !errors.Is(err, planner.ErrNothingToAccept) {
 		return all, err
 	}
 
@@ -179,13 +179,13 @@ func (d differences) askWhichToAccept(target ops.Target, reason string) error {
 	var lines []answer.Text
 	var suggestions []ops.Suggestion
 	if len(d.objects) > 0 {
-		names := answer.TruncatedLiteralNames(migrate.DescribeObjects(d.objects), maxShownObjects)
+		names := answer.TruncatedLiteralNames(planner.DescribeObjects(d.objects), maxShownObjects)
 		lines = append(lines, answer.Textf("Changed outside migrations: %v.", names))
 		call := newScopedAcceptCall(target.Database, command.AcceptDrift)
 		suggestions = append(suggestions, ops.Suggestion{Name: "Keep the schema change", Call: call})
 	}
 	if len(d.files) > 0 {
-		names := answer.TruncatedLiteralNames(migrate.Names(d.files), maxShownObjects)
+		names := answer.TruncatedLiteralNames(planner.Names(d.files), maxShownObjects)
 		lines = append(lines, answer.Textf("Different from the migration history: %v.", names))
 		call := newScopedAcceptCall(target.Database, command.AcceptFiles)
 		suggestions = append(suggestions, ops.Suggestion{Name: "Accept the files", Call: call})
@@ -211,7 +211,7 @@ func (d DatabaseMigrations) newAcceptDifferencesEdit(accepted differences) histo
 	e := d.newAcceptEdit(slices.Concat(accepted.files, accepted.heldFiles))
 	objects := accepted.objects
 	for _, o := range objects {
-		e.Objects = append(e.Objects, migrationNameAndSum{Name: migrate.AcceptedObjectPrefix + o.Name, Sum: o.Sum})
+		e.Objects = append(e.Objects, migrationNameAndSum{Name: planner.AcceptedObjectPrefix + o.Name, Sum: o.Sum})
 	}
 
 	effect := "migrate status no longer shows them, until a file changes again."
@@ -226,7 +226,7 @@ func (d DatabaseMigrations) newAcceptDifferencesEdit(accepted differences) histo
 	title := "Accept " + describeAccepted(len(e.migrations), len(objects))
 	e.view.Short = new(newNotice(ops.NoSeverity, title, e.view.Lead))
 	if len(accepted.holds) > 0 {
-		title = "End the hold of commit " + migrate.Commit{ID: accepted.holds[0].ID}.ShortID()
+		title = "End the hold of commit " + planner.Commit{ID: accepted.holds[0].ID}.ShortID()
 		e.view.Short = new(newNotice(ops.NoSeverity, title, answer.PlainText("No SQL is run.")))
 		e.addHolds(accepted.holds)
 	}
@@ -234,7 +234,7 @@ func (d DatabaseMigrations) newAcceptDifferencesEdit(accepted differences) histo
 		addMigrationNames(&e.view, e.migrations)
 	}
 	if len(objects) > 0 {
-		names := strings.Join(migrate.DescribeObjects(objects), "\n")
+		names := strings.Join(planner.DescribeObjects(objects), "\n")
 		e.view.AddCode("Objects", names)
 		addReadableSQL(e.view.Short, names)
 	}
@@ -250,8 +250,8 @@ func (d DatabaseMigrations) newAcceptModelsEdit(holds []acceptableHold) (history
 		}
 	}
 
-	objects := ops.Map(listOpenNames(holds), func(name string) migrate.Migration {
-		return migrate.Migration{Name: name}
+	objects := ops.Map(listOpenNames(holds), func(name string) planner.Migration {
+		return planner.Migration{Name: name}
 	})
 	e := d.newAcceptEdit(objects)
 
@@ -275,8 +275,8 @@ func describeAccepted(fileCount, objectCount int) string {
 }
 
 // acceptedObjects returns the objects in the form in which dbbot records accepted migrations.
-func (h HistoryEditPlan) acceptedObjects() []migrate.Migration {
-	return ops.Map(h.Objects, func(o migrationNameAndSum) migrate.Migration {
-		return migrate.Migration{Name: o.Name, Up: &migrate.File{Sum: o.Sum}}
+func (h HistoryEditPlan) acceptedObjects() []planner.Migration {
+	return ops.Map(h.Objects, func(o migrationNameAndSum) planner.Migration {
+		return planner.Migration{Name: o.Name, Up: &planner.File{Sum: o.Sum}}
 	})
 }

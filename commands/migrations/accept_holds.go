@@ -9,9 +9,9 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/release"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/release"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // acceptableHold is a reason for which a release waits until somebody accepts it.
@@ -33,7 +33,7 @@ func (t Tools) listAcceptableHolds(ctx context.Context, d DatabaseMigrations) (h
 
 	for _, commit := range record.Value.ListNewestHolds(gates) {
 		names := ops.Filter(commit.ListAcceptableNames(), func(name string) bool {
-			isPending := slices.Contains(migrate.Names(d.Status.Pending), name) // to accept it would defer it
+			isPending := slices.Contains(planner.Names(d.Status.Pending), name) // to accept it would defer it
 			return (!isPending || d.Status.IsWaitingForTool()) && !d.Status.IsAccepted(name)
 		})
 		isSame := func(other acceptableHold) bool { return slices.Equal(other.openNames, names) }
@@ -45,12 +45,12 @@ func (t Tools) listAcceptableHolds(ctx context.Context, d DatabaseMigrations) (h
 }
 
 // concernsFile reports whether the hold's message names a migration.
-func (a acceptableHold) concernsFile(m migrate.Migration) bool {
+func (a acceptableHold) concernsFile(m planner.Migration) bool {
 	return slices.Contains(slices.Concat(a.openNames, a.Names, a.OldNames, a.HistoryNames), m.Name)
 }
 
 func (a acceptableHold) describe() answer.Text {
-	commit := migrate.Commit{ID: a.ID}.ShortID()
+	commit := planner.Commit{ID: a.ID}.ShortID()
 	return answer.Textf("Commit %v waits. %s", answer.LiteralSpan(commit), DescribeHold(a.Decision))
 }
 

@@ -3,7 +3,7 @@ package migrations
 import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 )
 
 // appliedCopiesSection warns of the files that have the SQL of an applied one. It is nil if there are none.
@@ -12,7 +12,7 @@ func (m migrationPreview) appliedCopiesSection() *answer.Section {
 		return nil
 	}
 
-	lines := ops.Map(m.appliedCopies, func(c migrate.AppliedCopy) answer.Text {
+	lines := ops.Map(m.appliedCopies, func(c planner.AppliedCopy) answer.Text {
 		return answer.Textf("%v has the same SQL as %v, which is already applied.",
 			answer.LiteralName(c.Name), answer.LiteralName(c.AppliedName))
 	})

@@ -6,13 +6,13 @@ import (
 
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 )
 
 func TestCopyOfAppliedFileGetsWarning(t *testing.T) {
 	const sql = "CREATE TABLE IF NOT EXISTS notes (id bigint PRIMARY KEY);"
 	const want = "4_again has the same SQL as 3_notes, which is already applied."
-	s := NewMigrationFixture(t, migrate.GolangMigrate, map[string]string{"3_notes.up.sql": sql, "4_again.up.sql": sql})
+	s := NewMigrationFixture(t, planner.GolangMigrate, map[string]string{"3_notes.up.sql": sql, "4_again.up.sql": sql})
 
 	plan := s.Plan(t, "migrate up orders").View
 	if text := plan.FormatText(); !strings.Contains(text, want) {

@@ -11,11 +11,11 @@ import (
 
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
-	"github.com/dbbot/dbbot/ops/policy"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/policy"
 )
 
 func backupOfAge(age time.Duration) *backup.Backup {
@@ -57,7 +57,7 @@ func TestMigrationIsRefusedWithoutBackupThatPolicyRequires(t *testing.T) {
 		{"one comes first, without a store", before, &FakeRequiredBackups{HasNoStore: true}, "dbbot's policy requires a backup before this change of orders, but no backup store is configured.", "Set backup: {store: …} of the database in dbbot.yml."},
 	}
 	for _, tt := range tests {
-		s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles).WithPolicy(tt.rule, tt.backups)
+		s := NewMigrationFixture(t, planner.GolangMigrate, MigrationFiles).WithPolicy(tt.rule, tt.backups)
 		_, err := s.ParseChange(t, "migrate up orders").Plan(t.Context())
 		marked, _ := errors.AsType[*ops.Error](err)
 		if tt.want == "" && err != nil || tt.want != "" && (marked == nil || marked.Message != tt.want || marked.Hint != tt.hint) {
@@ -99,7 +99,7 @@ func TestMigrationPlanDescribesNewestBackup(t *testing.T) {
 		},
 	}
 	for _, tt := range tests {
-		s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles).WithPolicy(tt.rule, tt.backups)
+		s := NewMigrationFixture(t, planner.GolangMigrate, MigrationFiles).WithPolicy(tt.rule, tt.backups)
 		planned := s.Plan(t, "migrate up orders")
 		if text := planned.View.FormatText(); !strings.Contains(text, tt.want) {
 			t.Errorf("%s: plan =\n%s\nwant %q", tt.name, text, tt.want)
@@ -108,7 +108,7 @@ func TestMigrationPlanDescribesNewestBackup(t *testing.T) {
 			t.Errorf("%s: Severe = false, want true for a file that drops a column", tt.name)
 		}
 	}
-	s := NewMigrationFixture(t, migrate.GolangMigrate, map[string]string{"0004_note.up.sql": MigrationFiles["0004_note.up.sql"], "0004_note.down.sql": MigrationFiles["0004_note.down.sql"]})
+	s := NewMigrationFixture(t, planner.GolangMigrate, map[string]string{"0004_note.up.sql": MigrationFiles["0004_note.up.sql"], "0004_note.down.sql": MigrationFiles["0004_note.down.sql"]})
 	s.History.Rows = nil
 	rule := policy.Rule{Approve: &policy.RequiredApprovals{By: []string{"leads"}, Count: 1, Severe: 3}}
 	planned := s.WithPolicy(rule, &FakeRequiredBackups{}).Plan(t, "migrate up orders")
@@ -157,7 +157,7 @@ func TestPlanThatLosesDataHasBackupOrRestorePointByDefault(t *testing.T) {
 		"point by the policy":  {line: lossy, rule: RestorePointRule, hasStore: true, hasProvider: true, wantPoint: true},
 		"recent backup exists": {line: lossy, rule: policy.Rule{RequireBackup: time.Hour}, hasStore: true, wantBackup: true},
 	} {
-		s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles)
+		s := NewMigrationFixture(t, planner.GolangMigrate, MigrationFiles)
 		if tt.hasProvider {
 			neon := NewFakeNeon()
 			neon.History.EarliestMoment = neon.History.LatestMoment.AddDate(0, 0, -7)
@@ -181,7 +181,7 @@ func TestPlanThatLosesDataHasBackupOrRestorePointByDefault(t *testing.T) {
 // The plan promises the backup, and the run takes it first. If the backup fails, nothing runs.
 func TestMigrationRunsOnlyAfterRequiredBackupSucceeds(t *testing.T) {
 	backups := &FakeRequiredBackups{}
-	s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles).WithPolicy(policy.Rule{Backup: policy.BeforeMigration}, backups)
+	s := NewMigrationFixture(t, planner.GolangMigrate, MigrationFiles).WithPolicy(policy.Rule{Backup: policy.BeforeMigration}, backups)
 	change, planned := s.ParseChange(t, "migrate up 1 orders"), s.Plan(t, "migrate up 1 orders")
 	if !strings.Contains(string(planned.Plan), `"backup":"before"`) {
 		t.Errorf("plan = %s, want the backup in it", planned.Plan)
@@ -220,7 +220,7 @@ func TestMigrationRunsOnlyAfterRequiredBackupSucceeds(t *testing.T) {
 
 // migrate plan shows the same reasons for a refusal as migrate up.
 func TestMigratePlanShowsPolicyRefusals(t *testing.T) {
-	s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles).WithPolicy(policy.Rule{RequireBackup: time.Hour, Windows: &policy.ClosedHours{Closed: []string{"Sun-Sat 0:00-23:59"}}}, &FakeRequiredBackups{})
+	s := NewMigrationFixture(t, planner.GolangMigrate, MigrationFiles).WithPolicy(policy.Rule{RequireBackup: time.Hour, Windows: &policy.ClosedHours{Closed: []string{"Sun-Sat 0:00-23:59"}}}, &FakeRequiredBackups{})
 	text := Ask(t, s.Tools, Ana, "migrate plan orders").FormatText()
 	for _, want := range []string{
 		"migrate up is refused now. dbbot's policy requires a verified backup of orders that is at most 1 h old, but there is none.",
@@ -234,7 +234,7 @@ func TestMigratePlanShowsPolicyRefusals(t *testing.T) {
 
 func TestCardOfLossSaysThatValuesAfterItsBackupAreLost(t *testing.T) {
 	for line, want := range map[string]bool{"migrate up orders": true, "migrate up 1 orders": false} {
-		s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles)
+		s := NewMigrationFixture(t, planner.GolangMigrate, MigrationFiles)
 		s.WithPolicy(policy.Rule{Backup: policy.BeforeMigration}, &FakeRequiredBackups{})
 
 		card := s.Plan(t, line).View.FirstAnswer().FormatText()

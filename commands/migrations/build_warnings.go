@@ -9,9 +9,9 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // HasBuilds reports whether applications may build the code that belongs to the migrations of a request.
@@ -93,7 +93,7 @@ func (r requestedCode) checkBuildHasCode(ctx context.Context, build vercel.Deplo
 	}
 
 	files := r.tools.ReadFilesOfCommit(ctx, r.target, build.Commit.SHA)
-	names := migrate.Names(files.Set.Migrations)
+	names := planner.Names(files.Set.Migrations)
 	isMissing := func(name string) bool { return !slices.Contains(names, name) }
 	return !slices.ContainsFunc(r.migrations, isMissing), files.Err == nil
 }

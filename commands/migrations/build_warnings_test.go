@@ -14,9 +14,9 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 const plannedCommit = "1f0c3ab9d0"
@@ -30,12 +30,12 @@ type repositoryWithCommits struct {
 
 func (r repositoryWithCommits) ReadFolderOrLastKnown(
 	dir, at string, maxWait time.Duration,
-) (fs.FS, migrate.Commit, error) {
+) (fs.FS, planner.Commit, error) {
 	switch at {
 	case "old":
-		return r.old, migrate.Commit{ID: at}, nil
+		return r.old, planner.Commit{ID: at}, nil
 	case "before", "after":
-		return r.branch, migrate.Commit{ID: at}, nil
+		return r.branch, planner.Commit{ID: at}, nil
 	}
 	return r.fakeRepository.ReadFolderOrLastKnown(dir, at, maxWait)
 }

@@ -12,11 +12,11 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/review/lint/schema"
-	"github.com/dbbot/dbbot/ops/review/rehearse"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 	"github.com/dbbot/dbbot/ops/testkit/tasktest"
 )
 
@@ -42,7 +42,7 @@ func newCardFixture(t *testing.T, pending ...string) *MigrationFixture {
 		files[fmt.Sprintf("%04d_next.up.sql", 4+i)] = sql
 	}
 
-	s := NewMigrationFixture(t, migrate.GolangMigrate, files)
+	s := NewMigrationFixture(t, planner.GolangMigrate, files)
 	orders := s.Facts.Tables["public.orders"]
 	s.Facts.Tables["public.orders"] = schema.Table{Kind: orders.Kind, Columns: orders.Columns, Rows: 18_204, Bytes: 2_000_000}
 	return s
@@ -195,7 +195,7 @@ func TestCardOfNewDatabaseHasNoWarningsOfPrisma(t *testing.T) {
 
 	for _, hasTables := range []bool{false, true} {
 		s := newCardFixture(t, warning+sql)
-		s.History = migrate.History{TableMissing: true, HasApplicationTables: hasTables}
+		s.History = planner.History{TableMissing: true, HasApplicationTables: hasTables}
 
 		card := requests.CardView(planRequest(t, s, "migrate up orders"), requests.CardFacts{}).FormatText()
 		if got := strings.Contains(card, "Prisma warns"); got != hasTables {

@@ -8,18 +8,18 @@ import (
 
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/review/access"
-	"github.com/dbbot/dbbot/ops/review/compare"
-	"github.com/dbbot/dbbot/ops/review/lint"
-	"github.com/dbbot/dbbot/ops/review/lint/schema"
-	"github.com/dbbot/dbbot/ops/review/rehearse"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review/access"
+	"github.com/dbbot/dbbot/ops/migrations/review/compare"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
 )
 
 // newComparedFixture has one pending migration, whose single statement succeeded in a rehearsal.
 func newComparedFixture(t *testing.T, sql string, report compare.Report) *MigrationFixture {
 	t.Helper()
-	s := NewMigrationFixture(t, migrate.GolangMigrate, map[string]string{
+	s := NewMigrationFixture(t, planner.GolangMigrate, map[string]string{
 		"0003_total.up.sql": MigrationFiles["0003_total.up.sql"], "0004_change.up.sql": sql,
 	})
 	s.Tools.Rehearsals, s.Trace = FakeRehearser{}, rehearse.Trace{
@@ -170,7 +170,7 @@ func TestBaselineIsSuggestedOnlyIfAllTablesOfFirstMigrationExist(t *testing.T) {
 		"CREATE TABLE orders (id bigint); CREATE TABLE gifts (id bigint);": false,
 		"ALTER TABLE gifts ADD note text;":                                 false,
 	} {
-		s := NewMigrationFixture(t, migrate.GolangMigrate, map[string]string{"0001_init.up.sql": sql})
+		s := NewMigrationFixture(t, planner.GolangMigrate, map[string]string{"0001_init.up.sql": sql})
 		s.History.Rows = nil
 
 		got := s.Plan(t, "migrate up orders").View.Short.FormatText()

@@ -7,15 +7,15 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/migrate/models"
-	"github.com/dbbot/dbbot/ops/release"
-	"github.com/dbbot/dbbot/ops/review"
-	"github.com/dbbot/dbbot/ops/review/lint"
-	"github.com/dbbot/dbbot/ops/review/lint/breaking"
-	"github.com/dbbot/dbbot/ops/review/lint/schema"
-	"github.com/dbbot/dbbot/ops/sql/script"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/models"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/release"
+	"github.com/dbbot/dbbot/ops/migrations/review"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/breaking"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/pg/script"
 )
 
 const deferEffect = "The release does not wait for it. After the release, dbbot offers to run it."
@@ -28,7 +28,7 @@ func DeferUntilReleaseCommand(t Tools) command.Command {
 }
 
 func newDeferEdit(s DatabaseMigrations, _ wantedHistoryEdit) (historyEdit, error) {
-	names, effect := migrate.Names(s.deferrable), answer.PlainText(deferEffect)
+	names, effect := planner.Names(s.deferrable), answer.PlainText(deferEffect)
 
 	edit := s.newAcceptEdit(s.deferrable)
 	edit.view = answer.View{Title: "After the release: " + answer.JoinNames(names), Lead: effect}
@@ -95,7 +95,7 @@ func (t Tools) listLastMigrationsOfWaitingCommits(ctx context.Context, target op
 // findDeferrableOfOlderCommit looks for the newest commit that can go live before its last migrations.
 func findDeferrableOfOlderCommit(
 	steps []apply.PreparedStep, facts schema.Facts, used []models.Column, commitEnds []string,
-) []migrate.Migration {
+) []planner.Migration {
 	for i, step := range slices.Backward(steps) {
 		if !slices.Contains(commitEnds, step.Step.Migration.Name) {
 			continue
@@ -110,7 +110,7 @@ func findDeferrableOfOlderCommit(
 // checkDeferralFreesCommit refuses a deferral that would make later migrations wait for a release that never comes.
 func (d DatabaseMigrations) checkDeferralFreesCommit(commitEnds []string) error {
 	last := d.deferrable[len(d.deferrable)-1].Name
-	pending := migrate.Names(d.Status.Pending)
+	pending := planner.Names(d.Status.Pending)
 	later := pending[slices.Index(pending, last)+1:]
 	if len(later) == 0 || slices.Contains(commitEnds, last) {
 		return nil
@@ -123,7 +123,7 @@ func (d DatabaseMigrations) checkDeferralFreesCommit(commitEnds []string) error 
 }
 
 // listDeferred also returns the deferred migrations behind which others were merged.
-func listDeferred(status migrate.Status) []migrate.Migration {
+func listDeferred(status planner.Status) []planner.Migration {
 	return ops.Filter(status.Pending, status.WasDeferred)
 }
 
@@ -140,8 +140,8 @@ func (t Tools) readUsedColumns(ctx context.Context, s DatabaseMigrations) ([]mod
 // listDeferrable returns the last migrations that can run after the release, and why the one before them cannot.
 func listDeferrable(
 	steps []apply.PreparedStep, facts schema.Facts, used []models.Column,
-) (_ []migrate.Migration, refusal error) {
-	migrations := ops.Map(steps, func(s apply.PreparedStep) migrate.Migration { return s.Step.Migration })
+) (_ []planner.Migration, refusal error) {
+	migrations := ops.Map(steps, func(s apply.PreparedStep) planner.Migration { return s.Step.Migration })
 	files := ops.Map(steps, func(s apply.PreparedStep) script.Script { return s.Script })
 
 	for i, need := range slices.Backward(breaking.ListNeeds(facts, files, used)) {
@@ -152,7 +152,7 @@ func listDeferrable(
 	return migrations, nil
 }
 
-func explainNeed(m migrate.Migration, need breaking.Need) error {
+func explainNeed(m planner.Migration, need breaking.Need) error {
 	reason := "it does more than drop."
 	hint := "Put the DROP into a migration of its own, and make that the newest."
 

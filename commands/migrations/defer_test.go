@@ -7,7 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/testkit"
 )
 
@@ -34,7 +34,7 @@ func TestCardOfDeferredDropAsksAboutDeploymentThatDbbotCannotSee(t *testing.T) {
 
 	var deferral migrations.HistoryEditPlan
 	testkit.FailOnError(t, json.Unmarshal(s.Plan(t, "migrate defer orders").Plan, &deferral))
-	s.History.Accepted = []migrate.AcceptedDifference{migrate.AcceptedDifference(deferral.Migrations[0])}
+	s.History.Accepted = []planner.AcceptedDifference{planner.AcceptedDifference(deferral.Migrations[0])}
 
 	after := s.Plan(t, "migrate up orders")
 	if card := after.View.Short.FormatText(); !strings.Contains(card, "Has your deployment ended?") {

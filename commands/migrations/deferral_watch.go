@@ -5,7 +5,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // SeenDeferral lets dbbot notice a deferral and its release without waking the database. It is stored as JSON.

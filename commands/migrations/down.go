@@ -7,8 +7,8 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // DownCommand undoes the last migrations. dbbot refuses if one of them has neither a down file nor a stored reverse.
@@ -49,7 +49,7 @@ func parseDown(v command.Values) (wantedSteps, ops.Target, error) {
 	return wanted, target, nil
 }
 
-func planDownSteps(status migrate.Status, wanted wantedSteps) ([]migrate.Step, error) {
+func planDownSteps(status planner.Status, wanted wantedSteps) ([]planner.Step, error) {
 	if wanted.includesLater {
 		return status.PlanUndoWithLater(int64(wanted.undoneRequest), wanted.undoneFrom)
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/status/problem"
 )
 
 // maxShownObjects applies to each of dropped, changed and created.
@@ -48,7 +48,7 @@ func (d DatabaseMigrations) driftSection() *answer.Section {
 	}
 }
 
-func describeBaseline(drift migrate.Drift) answer.Text {
+func describeBaseline(drift planner.Drift) answer.Text {
 	if drift.SinceRequest == 0 {
 		return answer.Text{answer.MomentSpan(drift.Since)}
 	}
@@ -67,10 +67,10 @@ func (d DatabaseMigrations) uncheckedDriftNotes() []answer.Text {
 	return answer.NonEmptyLines("dbbot could not check for further changes: " + d.drift.UncomparedReason)
 }
 
-func listDriftedObjects(drift migrate.Drift) (lines []answer.Text) {
-	add := func(verb string, objects []migrate.DriftedObject) {
+func listDriftedObjects(drift planner.Drift) (lines []answer.Text) {
+	add := func(verb string, objects []planner.DriftedObject) {
 		if len(objects) > 0 {
-			lines = append(lines, answer.Textf("%s: %v", verb, answer.TruncatedLiteralNames(migrate.DescribeObjects(objects), maxShownObjects)))
+			lines = append(lines, answer.Textf("%s: %v", verb, answer.TruncatedLiteralNames(planner.DescribeObjects(objects), maxShownObjects)))
 		}
 	}
 	add("Dropped", drift.Dropped)
@@ -93,14 +93,14 @@ func describeHowToEndDrift(target ops.Target) answer.Text {
 }
 
 // TrackDrift connects to the database, and records its schema there if that is due.
-func (t Tools) TrackDrift(ctx context.Context, target ops.Target, auditCreation func() error) (migrate.Drift, error) {
+func (t Tools) TrackDrift(ctx context.Context, target ops.Target, auditCreation func() error) (planner.Drift, error) {
 	session := t.Migrator.NewSession(target.Database)
 	defer session.Close()
 	return session.TrackDrift(ctx, auditCreation)
 }
 
 // DescribeDrift also lists the harmless objects of a problem, which may be the new names of dropped ones.
-func DescribeDrift(target ops.Target, drift migrate.Drift) problem.Problem {
+func DescribeDrift(target ops.Target, drift planner.Drift) problem.Problem {
 	p := problem.SchemaChanged.AbsentFrom(target.Database)
 	if !drift.IsProblem() {
 		return p

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	. "github.com/dbbot/dbbot/commands/commandtest"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
 )
 
 func TestCardSaysHowLongEachTableIsBlocked(t *testing.T) {
@@ -36,7 +36,7 @@ func TestCardSaysHowLongEachTableIsBlocked(t *testing.T) {
 		"ALTER TABLE tags ADD n int;\nUPDATE tags SET n = 1;": nil,
 		"ALTER TABLE tags ADD n int;":                         nil,
 	} {
-		s := NewMigrationFixture(t, migrate.GolangMigrate, map[string]string{
+		s := NewMigrationFixture(t, planner.GolangMigrate, map[string]string{
 			"0003_total.up.sql": MigrationFiles["0003_total.up.sql"], "0004_change.up.sql": sql,
 		})
 		s.Facts.Tables["public.tags"] = schema.Table{Kind: schema.OrdinaryTable, Rows: 20, Bytes: 8192}

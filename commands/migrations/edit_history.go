@@ -11,9 +11,9 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // ForceCommand sets the version in the history of golang-migrate, and marks it as clean.
@@ -27,16 +27,16 @@ func newForceEdit(s DatabaseMigrations, w wantedHistoryEdit) (e historyEdit, err
 		return e, err
 	}
 	if m.Name != "" {
-		e.migrations, e.To = []migrate.Migration{m}, fmt.Sprint(m.Version)
+		e.migrations, e.To = []planner.Migration{m}, fmt.Sprint(m.Version)
 	}
 	e.view = s.historyEditView(e, "Force "+answer.VersionText(e.To),
 		"dbbot cannot verify this. Approve only if you know that the tables match this version.")
 	e.view.Short.Title = "Set the migration history to " + nameVersion(s.Set, e.To)
 
-	pending := ops.Filter(s.Set.Migrations, func(o migrate.Migration) bool { return e.To == "" || o.Version > m.Version })
+	pending := ops.Filter(s.Set.Migrations, func(o planner.Migration) bool { return e.To == "" || o.Version > m.Version })
 	next := answer.PlainText("nothing is pending")
 	if len(pending) > 0 {
-		next = append(answer.PlainText("migrate up runs "), answer.LiteralNames(migrate.Names(pending))...)
+		next = append(answer.PlainText("migrate up runs "), answer.LiteralNames(planner.Names(pending))...)
 	}
 	e.view.AddSection(answer.Section{ID: "after_this", Title: "After this", Summary: next})
 	e.view.Short.AddParagraph(ops.NoSeverity, answer.Textf("After this, %v.", next))
@@ -96,7 +96,7 @@ func newResolveEdit(s DatabaseMigrations, w wantedHistoryEdit) (e historyEdit, e
 	if err != nil {
 		return e, err
 	}
-	e.migrations, e.To, e.Applied = []migrate.Migration{m}, s.Status.VersionAfterMark(m, w.applied), w.applied
+	e.migrations, e.To, e.Applied = []planner.Migration{m}, s.Status.VersionAfterMark(m, w.applied), w.applied
 	e.StillFailed = ops.Filter(s.Status.Failed, func(failed string) bool { return failed != m.Name })
 	state, effect := "rolled back", "It will be pending again, and the next migrate up will run all of it."
 	if w.applied {
@@ -139,7 +139,7 @@ func parseVersion(v command.Values) (wantedHistoryEdit, ops.Target, error) {
 // historyEdit is a change of the history, with the affected migrations and the view for approvers.
 type historyEdit struct {
 	HistoryEditPlan
-	migrations []migrate.Migration
+	migrations []planner.Migration
 	view       answer.View
 }
 
@@ -149,7 +149,7 @@ type HistoryEditPlan struct {
 	SystemID           string                `json:"system"`
 	Database           string                `json:"database"`
 	HistorySchema      string                `json:"schema"` // schema of the migration tool's table
-	Tool               migrate.Tool          `json:"tool"`
+	Tool               planner.Tool          `json:"tool"`
 	From               string                `json:"from"`
 	Failed             []string              `json:"broken"`
 	To                 string                `json:"to"`   // empty for the state before the first migration
@@ -169,7 +169,7 @@ type migrationNameAndSum struct {
 }
 
 // newAcceptEdit builds an edit that changes only dbbot's own record of accepted differences.
-func (d DatabaseMigrations) newAcceptEdit(migrations []migrate.Migration) historyEdit {
+func (d DatabaseMigrations) newAcceptEdit(migrations []planner.Migration) historyEdit {
 	plan := HistoryEditPlan{To: d.Status.CurrentVersion, StillFailed: d.Status.Failed, AcceptsDifferences: true}
 	return historyEdit{migrations: migrations, HistoryEditPlan: plan}
 }
@@ -191,7 +191,7 @@ func (h historyEditChange) plan(ctx context.Context, w wantedHistoryEdit) (plann
 		read = h.tools.readMigrationsAndDrift
 	}
 	s, err := read(ctx, w.target)
-	_, hasOtherTool := errors.AsType[migrate.OtherToolError](err)
+	_, hasOtherTool := errors.AsType[planner.OtherToolError](err)
 	if hasOtherTool && !h.isDeferral && !h.readsDrift { // the team changes tools
 		s.Status, err = s.Status.IgnoreOtherTool(), nil
 	}
@@ -208,11 +208,11 @@ func (h historyEditChange) plan(ctx context.Context, w wantedHistoryEdit) (plann
 	e.Alias, e.SystemID, e.Database = s.Target.Database, s.server.System, s.server.Database
 	e.HistorySchema, e.Tool = s.server.Schema, s.Set.Tool
 	e.From, e.Failed, e.Migrations = s.Status.CurrentVersion, s.Status.Failed, ops.Map(e.migrations, newMigrationNameAndSum)
-	e.view.Scope.Migrations = ops.Map(e.migrations, func(m migrate.Migration) string { return m.Name })
+	e.view.Scope.Migrations = ops.Map(e.migrations, func(m planner.Migration) string { return m.Name })
 	return command.PlannedChange[HistoryEditPlan]{Plan: e.HistoryEditPlan, View: e.view, DatabaseIdentity: s.server.Identity()}, nil
 }
 
-func newMigrationNameAndSum(m migrate.Migration) migrationNameAndSum {
+func newMigrationNameAndSum(m planner.Migration) migrationNameAndSum {
 	f := migrationNameAndSum{Name: m.Name}
 	if m.Up != nil {
 		f.Sum = m.Up.Sum
@@ -221,7 +221,7 @@ func newMigrationNameAndSum(m migrate.Migration) migrationNameAndSum {
 }
 
 func (h historyEditChange) run(ctx context.Context, r approval.Request, p HistoryEditPlan, progress ops.Progress) (answer.View, error) {
-	files := FolderReading{Set: migrate.MigrationSet{Tool: migrate.NoTool}}
+	files := FolderReading{Set: planner.MigrationSet{Tool: planner.NoTool}}
 	if database := h.tools.Databases[p.Alias]; database.HasMigrations() {
 		files = ReadMigrationFiles(ctx, database.Migrations)
 	}
@@ -267,7 +267,7 @@ func (h historyEditChange) run(ctx context.Context, r approval.Request, p Histor
 	return h.outcomeView(files.Set, p), nil
 }
 
-func (h historyEditChange) outcomeView(set migrate.MigrationSet, p HistoryEditPlan) answer.View {
+func (h historyEditChange) outcomeView(set planner.MigrationSet, p HistoryEditPlan) answer.View {
 	result := cmp.Or(h.doneText, answer.ShortName(p.Alias)+" is now at "+describeRecordedVersion(set, p.To)+".")
 	view := answer.View{Title: "History updated", Severity: ops.OK, Lead: answer.PlainText(result + " No SQL was run.")}
 
@@ -282,7 +282,7 @@ func (h historyEditChange) outcomeView(set migrate.MigrationSet, p HistoryEditPl
 	return view
 }
 
-func (h historyEditChange) formatOutcomeTitle(set migrate.MigrationSet, p HistoryEditPlan) string {
+func (h historyEditChange) formatOutcomeTitle(set planner.MigrationSet, p HistoryEditPlan) string {
 	names := ops.Map(p.Migrations, func(m migrationNameAndSum) string { return m.Name })
 	switch {
 	case h.doneText != "":
@@ -303,10 +303,10 @@ func (h historyEditChange) formatOutcomeTitle(set migrate.MigrationSet, p Histor
 
 // findUnchangedMigrations finds the migrations of the plan in the folder. It returns an error if a file has changed since the
 // approval. A migration that only the history contains has no file to compare.
-func (h HistoryEditPlan) findUnchangedMigrations(set migrate.MigrationSet) (migrations []migrate.Migration, err error) {
+func (h HistoryEditPlan) findUnchangedMigrations(set planner.MigrationSet) (migrations []planner.Migration, err error) {
 	for _, wanted := range h.Migrations {
-		i := slices.IndexFunc(set.Migrations, func(m migrate.Migration) bool { return m.Name == wanted.Name })
-		m := migrate.Migration{Name: wanted.Name}
+		i := slices.IndexFunc(set.Migrations, func(m planner.Migration) bool { return m.Name == wanted.Name })
+		m := planner.Migration{Name: wanted.Name}
 		if i >= 0 {
 			m = set.Migrations[i]
 		}
@@ -332,11 +332,11 @@ func (h historyEditChange) inspectOrphaned(ctx context.Context, _ approval.Reque
 		return command.ChangeUnclear, otherServerView("it"), nil
 	}
 
-	current := migrate.MigrationSet{Tool: p.Tool}.CompareWith(history)
+	current := planner.MigrationSet{Tool: p.Tool}.CompareWith(history)
 	state := describeHistoryState(p.Tool, current.CurrentVersion, current.Failed)
 	view := answer.View{Title: "The migration history", Lead: answer.Textf("%s is at %s.", answer.ShortName(p.Alias), state)}
 	isMissing := func(m migrationNameAndSum) bool {
-		return !slices.Contains(history.Accepted, migrate.AcceptedDifference(m))
+		return !slices.Contains(history.Accepted, planner.AcceptedDifference(m))
 	}
 	planChangesNothing := p.From == p.To && slices.Equal(p.Failed, p.StillFailed)
 	switch {
@@ -353,7 +353,7 @@ func (h historyEditChange) inspectOrphaned(ctx context.Context, _ approval.Reque
 }
 
 // describeHistoryState returns text like "version 5, dirty".
-func describeHistoryState(tool migrate.Tool, version string, failed []string) string {
+func describeHistoryState(tool planner.Tool, version string, failed []string) string {
 	switch {
 	case len(failed) == 0:
 		return answer.VersionText(version)
@@ -384,8 +384,8 @@ func (d DatabaseMigrations) historyEditView(e historyEdit, title, effect string)
 }
 
 // addMigrationNames lists one name on each line. It uses a Code part, because long code goes into a file in the thread.
-func addMigrationNames(view *answer.View, migrations []migrate.Migration) {
-	names := strings.Join(migrate.Names(migrations), "\n")
+func addMigrationNames(view *answer.View, migrations []planner.Migration) {
+	names := strings.Join(planner.Names(migrations), "\n")
 	view.AddCode("Migrations", names)
 	addReadableSQL(view.Short, names)
 }

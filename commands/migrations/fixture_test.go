@@ -8,9 +8,9 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/migrations"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/policy"
-	"github.com/dbbot/dbbot/ops/review/rehearse"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
+	"github.com/dbbot/dbbot/ops/rules/policy"
 )
 
 // MigrationFixture is a project with the tools that work on it.
@@ -19,7 +19,7 @@ type MigrationFixture struct {
 	Tools migrations.Tools
 }
 
-func NewMigrationFixture(t testing.TB, tool migrate.Tool, files map[string]string) *MigrationFixture {
+func NewMigrationFixture(t testing.TB, tool planner.Tool, files map[string]string) *MigrationFixture {
 	t.Helper()
 	project := NewProject(t, tool, files)
 
@@ -33,7 +33,7 @@ func NewMigrationFixture(t testing.TB, tool migrate.Tool, files map[string]strin
 
 func NewRehearsedFixture(t testing.TB, trace rehearse.Trace) *MigrationFixture {
 	t.Helper()
-	s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles)
+	s := NewMigrationFixture(t, planner.GolangMigrate, MigrationFiles)
 	s.Tools.Rehearsals = FakeRehearser{}
 	s.Trace = trace
 	return s

@@ -8,10 +8,10 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/release"
-	"github.com/dbbot/dbbot/ops/review"
-	"github.com/dbbot/dbbot/ops/trend"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/release"
+	"github.com/dbbot/dbbot/ops/migrations/review"
+	"github.com/dbbot/dbbot/ops/status/trend"
 )
 
 // readStatementReadings returns nothing if it cannot read them. All recorded statements then count as live.
@@ -75,7 +75,7 @@ func (t Tools) listMigrationsOfCommit(ctx context.Context, target ops.Target, co
 	if commit == "" {
 		return nil
 	}
-	return migrate.Names(t.ReadFilesOfCommit(ctx, target, commit).Set.Migrations)
+	return planner.Names(t.ReadFilesOfCommit(ctx, target, commit).Set.Migrations)
 }
 
 // excludeMigrationsAwaitingRelease leaves out the migrations that wait for a release and those after them, unless the
@@ -89,7 +89,7 @@ func (t Tools) excludeMigrationsAwaitingRelease(
 	}
 
 	live := t.readLiveApps(ctx, s.Target)
-	awaitsRelease := func(m migrate.Migration) bool {
+	awaitsRelease := func(m planner.Migration) bool {
 		return s.Status.WasDeferred(m) && len(live.ListAppsOlderThan(m.Name)) > 0
 	}
 	pending := s.Status.Pending
@@ -106,7 +106,7 @@ func (t Tools) excludeMigrationsAwaitingRelease(
 		return w, nil
 	}
 
-	names := migrate.Names(deferred)
+	names := planner.Names(deferred)
 	if s.Status.IsWaitingForTool() {
 		return w, &ops.Error{Message: "The next release must run " + answer.JoinNames(names) + " at its start."}
 	}

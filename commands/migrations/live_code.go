@@ -6,11 +6,11 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/review"
-	"github.com/dbbot/dbbot/ops/review/harm"
-	"github.com/dbbot/dbbot/ops/review/lint/breaking"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review"
+	"github.com/dbbot/dbbot/ops/migrations/review/harm"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/breaking"
 )
 
 // liveCodeSection says what the live code may use of the things that the files drop or rename. It may be nil.
@@ -65,7 +65,7 @@ func (m migrationPreview) adviseOnOrder() (advice string, _ []answer.Button) {
 // offerDeferral has a button if all drops can run after the release, and otherwise says what to change.
 func (m migrationPreview) offerDeferral(apps []string, drops []breaking.Change) (_ string, buttons []answer.Button) {
 	deferrable, refusal := listDeferrable(slices.Concat(m.waitingSteps, m.steps), m.Facts, m.usedColumns)
-	mustRunFirst := func(b breaking.Change) bool { return !slices.Contains(migrate.Names(deferrable), b.Migration) }
+	mustRunFirst := func(b breaking.Change) bool { return !slices.Contains(planner.Names(deferrable), b.Migration) }
 	if slices.ContainsFunc(drops, mustRunFirst) && m.Set.Change == nil {
 		deferrable = findDeferrableOfOlderCommit(m.steps, m.Facts, m.usedColumns, m.commitEnds)
 	}

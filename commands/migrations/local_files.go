@@ -8,11 +8,11 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/review"
-	"github.com/dbbot/dbbot/ops/review/lint"
-	"github.com/dbbot/dbbot/ops/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
 )
 
 // maxNewestFiles is how many migrations ViewNewestFiles shows.
@@ -20,11 +20,11 @@ const maxNewestFiles = 5
 
 // ViewNewestFiles shows what the linter says about the newest migrations, the newest first. It judges each one as if it
 // were the only pending one, and reads no database. The short answer sums it up, and is nil if there are no migrations.
-func ViewNewestFiles(ctx context.Context, set migrate.MigrationSet, explainsLocks bool) (view answer.View) {
-	var steps []migrate.Step
+func ViewNewestFiles(ctx context.Context, set planner.MigrationSet, explainsLocks bool) (view answer.View) {
+	var steps []planner.Step
 	for _, m := range set.Migrations {
 		if m.Up != nil {
-			steps = append(steps, migrate.Step{Migration: m, To: m.Name})
+			steps = append(steps, planner.Step{Migration: m, To: m.Name})
 		}
 	}
 	count := min(len(steps), maxNewestFiles)
@@ -72,7 +72,7 @@ func summarizeFiles(sections []answer.Section, subject string) *answer.View {
 
 // lintFile also returns the warnings that count for the verdict.
 func lintFile(
-	ctx context.Context, tool migrate.Tool, step migrate.Step, earlier []migrate.Step, explainsLocks bool,
+	ctx context.Context, tool planner.Tool, step planner.Step, earlier []planner.Step, explainsLocks bool,
 ) (_ answer.Section, worstFirst []lint.Finding) {
 	section := answer.Section{ID: "migration", Title: step.Migration.Name, Severity: ops.Unknown}
 	if len(step.File().SQL) > maxParsedBytes {
@@ -81,7 +81,7 @@ func lintFile(
 	}
 
 	var err error
-	preview := migrationPreview{steps: apply.ParseSteps([]migrate.Step{step})}
+	preview := migrationPreview{steps: apply.ParseSteps([]planner.Step{step})}
 	preview.Result, err = review.Run(ctx, review.Request{Steps: preview.steps, EarlierSteps: earlier, Tool: tool})
 	if err != nil {
 		section.Summary = answer.PlainText(ops.ErrorMessage(err, "The linter has failed."))

@@ -11,15 +11,15 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/review/lint/locking"
-	"github.com/dbbot/dbbot/ops/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/locking"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // Approvers see which session blocks the migration, and can end this session first.
 func TestMigrationCardNamesBlockingSession(t *testing.T) {
-	s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles)
+	s := NewMigrationFixture(t, planner.GolangMigrate, MigrationFiles)
 	held := s.Facts.Tables["public.orders"]
 	held.Holders = []schema.Holder{{
 		PID: 4242, User: "shop", Application: "support", State: "idle in transaction", Modes: []string{locking.RowExclusive},
@@ -46,7 +46,7 @@ func TestMigrationCardNamesBlockingSession(t *testing.T) {
 
 // The time of the statement says nothing about the wait for another session.
 func TestCardGivesNoEstimateForWaitOnYoungTransaction(t *testing.T) {
-	s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles)
+	s := NewMigrationFixture(t, planner.GolangMigrate, MigrationFiles)
 	held := s.Facts.Tables["public.orders"]
 	held.Holders = []schema.Holder{{PID: 4242, Modes: []string{locking.RowExclusive}, TransactionAge: 5 * time.Second}}
 	s.Facts.Tables["public.orders"] = held

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dbbot/dbbot/ops/review/compare"
+	"github.com/dbbot/dbbot/ops/migrations/review/compare"
 )
 
 func TestLostKeyOfMaterializedViewWarnsOfRefresh(t *testing.T) {

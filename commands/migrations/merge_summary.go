@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 )
 
 // MergeSummary is what the next check needs of MergedMigrations. It is stored as JSON.
@@ -28,18 +28,18 @@ func (m MergedMigrations) Summarize() MergeSummary {
 		CommitID: m.Commit.ID, FolderDigest: m.FolderDigest, IsConfirmed: m.set.UnreachableReason() == "",
 		Fingerprint: m.Fingerprint,
 		Deferral: SeenDeferral{
-			LastRequest: m.lastDeferRequest, Names: migrate.Names(listDeferred(m.status)),
+			LastRequest: m.lastDeferRequest, Names: planner.Names(listDeferred(m.status)),
 			ReleaseIsLive: m.ReleaseIsLive,
 		},
 		History: SeenHistory{
-			AppliedVersions: ops.Map(m.status.Applied, func(m migrate.Migration) uint64 { return m.Version }),
+			AppliedVersions: ops.Map(m.status.Applied, func(m planner.Migration) uint64 { return m.Version }),
 			OtherNames:      slices.Concat(m.status.MissingFromFolder, m.status.OutOfOrder),
 		},
 	}
 }
 
 // coversFiles reports whether the files give no reason for another check.
-func (m MergeSummary) coversFiles(set migrate.MigrationSet) bool {
+func (m MergeSummary) coversFiles(set planner.MigrationSet) bool {
 	isSameCommit := set.Commit == nil || set.Commit.ID == m.CommitID
 	isNewlyConfirmed := !m.IsConfirmed && set.UnreachableReason() == ""
 	return isSameCommit && digestFolder(set) == m.FolderDigest && !isNewlyConfirmed
@@ -47,7 +47,7 @@ func (m MergeSummary) coversFiles(set migrate.MigrationSet) bool {
 
 // listLateMigrations returns the new files with a version that the database had already passed. golang-migrate stores
 // only its newest version, so they look applied, unless dbbot has recorded the step that skipped them.
-func listLateMigrations(before SeenHistory, now migrate.Status) []string {
+func listLateMigrations(before SeenHistory, now planner.Status) []string {
 	var newest uint64
 	wasApplied := map[uint64]bool{}
 	for _, version := range before.AppliedVersions {
@@ -55,7 +55,7 @@ func listLateMigrations(before SeenHistory, now migrate.Status) []string {
 		newest = max(newest, version)
 	}
 
-	return migrate.Names(ops.Filter(now.Applied, func(m migrate.Migration) bool {
+	return planner.Names(ops.Filter(now.Applied, func(m planner.Migration) bool {
 		return m.Version < newest && !wasApplied[m.Version] && !slices.Contains(before.OtherNames, m.Name)
 	}))
 }

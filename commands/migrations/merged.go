@@ -17,27 +17,27 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // MergedMigrations describes the merged migrations that a database lacks. dbbot posts a card about them without being asked.
 type MergedMigrations struct {
 	Target         ops.Target
 	CurrentVersion string
-	Commit         migrate.Commit // the newest one; zero for a folder on dbbot's machine
+	Commit         planner.Commit // the newest one; zero for a folder on dbbot's machine
 	WaitReason     string         // why the migrations wait for a release; empty if people can request them now
 	ReleaseIsLive  bool           // the release for which the migrations waited is live
 	IsRunning      bool
 	IsSkipped      bool // the database was left asleep, so all other fields are zero
 
 	// Due are the migrations that need a card: those that can be requested now or, with a WaitReason, those that wait.
-	Due          []migrate.Migration
+	Due          []planner.Migration
 	FolderDigest string // of the names and contents of all migrations
 	Fingerprint  string // changes when a card may need an update
 
-	set       migrate.MigrationSet
-	status    migrate.Status
+	set       planner.MigrationSet
+	status    planner.Status
 	lateNames []string // see listLateMigrations
 
 	lastDeferRequest approval.RequestID // only for a database that suspends when idle
@@ -92,7 +92,7 @@ func (t Tools) CheckMergedMigrations(
 	}
 	m.ReleaseIsLive = waitError == nil && now.count == 0 && len(listDeferred(s.Status)) > 0
 	if steps, err := planUpSteps(s.Status, now); err == nil {
-		m.Due = ops.Map(steps, func(s migrate.Step) migrate.Migration { return s.Migration })
+		m.Due = ops.Map(steps, func(s planner.Step) planner.Migration { return s.Migration })
 	}
 	if kept := s.Status.OmitHeld(m.Due); len(kept) > 0 {
 		m.Due = kept
@@ -100,7 +100,7 @@ func (t Tools) CheckMergedMigrations(
 		m.Due = listWaitingFiles(s.Status, m.Due) // their message says why they cannot run
 	}
 
-	m.Fingerprint = fmt.Sprintln(m.Commit.ID, m.CurrentVersion, migrate.Names(m.Due), s.Status.Failed, m.WaitReason, m.ReleaseIsLive)
+	m.Fingerprint = fmt.Sprintln(m.Commit.ID, m.CurrentVersion, planner.Names(m.Due), s.Status.Failed, m.WaitReason, m.ReleaseIsLive)
 	return m, nil
 }
 
@@ -110,9 +110,9 @@ func (m MergedMigrations) HasOnlyDeferred() bool {
 }
 
 // FindMerge finds out who merged the due migrations. It names no merger while a failed migration needs attention.
-func (t Tools) FindMerge(ctx context.Context, m MergedMigrations) (migrate.Merge, error) {
+func (t Tools) FindMerge(ctx context.Context, m MergedMigrations) (planner.Merge, error) {
 	if len(m.status.Failed) > 0 {
-		return migrate.Merge{Commit: m.Commit}, nil
+		return planner.Merge{Commit: m.Commit}, nil
 	}
 	return t.Databases[m.Target.Database].Migrations.FindMerge(ctx, m.set, m.Due)
 }
@@ -125,7 +125,7 @@ func (m MergedMigrations) SharesFileWith(r approval.Request) bool {
 	}
 
 	for _, step := range plan.Steps {
-		isSameFile := func(due migrate.Migration) bool {
+		isSameFile := func(due planner.Migration) bool {
 			return due.Name == step.Name || due.Up != nil && due.Up.Sum == step.Sum
 		}
 		if !step.Down && slices.ContainsFunc(m.Due, isSameFile) {
@@ -135,7 +135,7 @@ func (m MergedMigrations) SharesFileWith(r approval.Request) bool {
 	return false
 }
 
-func digestFolder(set migrate.MigrationSet) string {
+func digestFolder(set planner.MigrationSet) string {
 	hash := sha256.New()
 	for _, m := range set.Migrations {
 		if m.Up != nil {
@@ -149,7 +149,7 @@ func digestFolder(set migrate.MigrationSet) string {
 // in the background for the next check.
 const maxBranchAge = 2 * time.Minute
 
-func checkBranchIsRecent(set migrate.MigrationSet) error {
+func checkBranchIsRecent(set planner.MigrationSet) error {
 	if set.UnreachableReason() != "" && time.Since(set.Commit.ConfirmedAt) > maxBranchAge {
 		return &ops.Error{Message: set.UnreachableReason()}
 	}
@@ -165,7 +165,7 @@ func (m MergedMigrations) ListUnrequested(candidates []approval.Request) []strin
 		}
 	}
 
-	return migrate.Names(ops.Filter(m.Due, func(due migrate.Migration) bool {
+	return planner.Names(ops.Filter(m.Due, func(due planner.Migration) bool {
 		return due.Up == nil || !slices.Contains(requestedSums[due.Name], due.Up.Sum+due.Up.WholeSum)
 	}))
 }
@@ -181,7 +181,7 @@ func (m MergedMigrations) ExplainOutdated(r approval.Request) string {
 	followsRelease := len(ops.ParseCommandCall(r.EncodedCall).Args) == 1 // it names no number and no version
 	for _, step := range plan.Steps {
 		name := answer.ShortName(step.Name)
-		hasName := func(other migrate.Migration) bool { return other.Name == step.Name }
+		hasName := func(other planner.Migration) bool { return other.Name == step.Name }
 		current, _ := ops.Find(m.set.Migrations, hasName)
 		switch {
 		case current.Up == nil:
@@ -199,7 +199,7 @@ func (m MergedMigrations) ExplainOutdated(r approval.Request) string {
 	if err != nil {
 		return answer.ErrorText(err)
 	}
-	isSameStep := func(a migrate.Step, b plannedStep) bool { return a.Migration.Name == b.Name && a.From == b.From }
+	isSameStep := func(a planner.Step, b plannedStep) bool { return a.Migration.Name == b.Name && a.From == b.From }
 	if !slices.EqualFunc(steps, plan.Steps, isSameStep) {
 		return "The pending migrations have changed since this request."
 	}
@@ -279,7 +279,7 @@ func (m MergedMigrations) EndedOfferView(version string, others []approval.Reque
 	name, target := answer.ShortName(m.Target.Database), requests.DescribeTarget(m.Target)
 	position := answer.Textf("%v is now at %v.", target, versionSpan(m.set, m.CurrentVersion))
 
-	offeredAt := slices.IndexFunc(m.status.Applied, func(applied migrate.Migration) bool {
+	offeredAt := slices.IndexFunc(m.status.Applied, func(applied planner.Migration) bool {
 		return m.status.RecordedVersion(applied) == version
 	})
 	appliedCount := 0
@@ -294,7 +294,7 @@ func (m MergedMigrations) EndedOfferView(version string, others []approval.Reque
 			answer.Textf("No other migration runs on %v until this is fixed. See %v.", target, ops.Code("/db "+command.FormatCall(next))))
 	case len(m.Due) > 0 && len(others) > 0:
 		lead := answer.Textf("Already requested for %v: see %s.", target, others[0].ID)
-		return newNotice(ops.NoSeverity, "Merged: "+formatNameRange(migrate.Names(m.Due)), lead)
+		return newNotice(ops.NoSeverity, "Merged: "+formatNameRange(planner.Names(m.Due)), lead)
 	case appliedCount > 0:
 		count := ops.FormatCount(appliedCount, "merged migration")
 		return newNotice(ops.OK, count+ops.Plural(appliedCount, " is", " are")+" applied on "+name, position)
@@ -319,7 +319,7 @@ func (m MergedMigrations) ListPendingSums() map[string]string {
 func (m MergedMigrations) ReplacedOfferView(offered map[string]string) (view answer.View, isReplaced bool) {
 	var added, changed, removed []string
 	sums := m.ListPendingSums()
-	for _, name := range migrate.Names(m.Due) {
+	for _, name := range planner.Names(m.Due) {
 		switch sum, wasOffered := offered[name]; {
 		case !wasOffered:
 			added = append(added, name)
@@ -331,7 +331,7 @@ func (m MergedMigrations) ReplacedOfferView(offered map[string]string) (view ans
 		return view, false
 	}
 
-	inFolder := migrate.Names(m.set.Migrations)
+	inFolder := planner.Names(m.set.Migrations)
 	for _, name := range slices.Sorted(maps.Keys(offered)) {
 		if !slices.Contains(inFolder, name) {
 			removed = append(removed, name)

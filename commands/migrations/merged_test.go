@@ -5,25 +5,25 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 func TestEndedOfferIsGreenOnlyIfHistoryHasNewMigrations(t *testing.T) {
-	applied := []migrate.Migration{{Name: "1_users", Version: 1}, {Name: "2_email", Version: 2}, {Name: "3_index", Version: 3}}
+	applied := []planner.Migration{{Name: "1_users", Version: 1}, {Name: "2_email", Version: 2}, {Name: "3_index", Version: 3}}
 	for name, tt := range map[string]struct {
 		offeredAt string
-		status    migrate.Status
+		status    planner.Status
 		severity  ops.Severity
 		title     string
 	}{
-		"applied":       {"1", migrate.Status{Applied: applied}, ops.OK, "2 merged migrations are applied on shop"},
-		"the first one": {"", migrate.Status{Applied: applied[:1]}, ops.OK, "1 merged migration is applied on shop"},
-		"failed":        {"1", migrate.Status{Applied: applied[:2], Failed: []string{"3_index"}}, ops.Critical, "Migration 3_index failed on shop"},
-		"file deleted":  {"1", migrate.Status{Applied: applied[:1]}, ops.NoSeverity, "These migrations are no longer offered for shop"},
-		"migrated down": {"2", migrate.Status{Applied: applied[:1]}, ops.NoSeverity, "These migrations are no longer offered for shop"},
+		"applied":       {"1", planner.Status{Applied: applied}, ops.OK, "2 merged migrations are applied on shop"},
+		"the first one": {"", planner.Status{Applied: applied[:1]}, ops.OK, "1 merged migration is applied on shop"},
+		"failed":        {"1", planner.Status{Applied: applied[:2], Failed: []string{"3_index"}}, ops.Critical, "Migration 3_index failed on shop"},
+		"file deleted":  {"1", planner.Status{Applied: applied[:1]}, ops.NoSeverity, "These migrations are no longer offered for shop"},
+		"migrated down": {"2", planner.Status{Applied: applied[:1]}, ops.NoSeverity, "These migrations are no longer offered for shop"},
 	} {
-		tt.status.Tool = migrate.GolangMigrate
+		tt.status.Tool = planner.GolangMigrate
 		merged := MergedMigrations{Target: ops.Target{Database: "shop"}, status: tt.status}
 		if view := merged.EndedOfferView(tt.offeredAt, nil); view.Severity != tt.severity || view.Title != tt.title {
 			t.Errorf("%s: card = %q as %q, want %q as %q", name, view.Title, view.Severity, tt.title, tt.severity)
@@ -48,12 +48,12 @@ func TestRequestRepeatsOnlyFilesThatEarlierOneLeftPending(t *testing.T) {
 }
 
 func TestOlderFileStaysInPlanIfItCouldNotRunAfterRequestedOne(t *testing.T) {
-	older := migrate.Migration{Name: "1_older", Version: 1, Up: &migrate.File{}}
-	requested := migrate.Migration{Name: "2_requested", Version: 2, Up: &migrate.File{}}
-	for tool, want := range map[migrate.Tool]string{
-		migrate.GolangMigrate: older.Name, migrate.Drizzle: older.Name, migrate.Prisma: requested.Name,
+	older := planner.Migration{Name: "1_older", Version: 1, Up: &planner.File{}}
+	requested := planner.Migration{Name: "2_requested", Version: 2, Up: &planner.File{}}
+	for tool, want := range map[planner.Tool]string{
+		planner.GolangMigrate: older.Name, planner.Drizzle: older.Name, planner.Prisma: requested.Name,
 	} {
-		status := migrate.Status{Tool: tool, Pending: []migrate.Migration{older, requested}}
+		status := planner.Status{Tool: tool, Pending: []planner.Migration{older, requested}}
 		steps, err := planUpSteps(status, wantedSteps{requestedNames: []string{requested.Name}})
 		if err != nil || steps[0].Migration.Name != want {
 			t.Errorf("%s without a history: steps = %+v, %v; want %s first", tool, steps, err, want)
@@ -62,20 +62,20 @@ func TestOlderFileStaysInPlanIfItCouldNotRunAfterRequestedOne(t *testing.T) {
 }
 
 func TestFileIsLateOnlyIfItsVersionAppearsBelowAppliedOne(t *testing.T) {
-	a, b := migrate.Migration{Name: "1_a", Version: 1}, migrate.Migration{Name: "2_b", Version: 2}
-	c, renamed := migrate.Migration{Name: "3_c", Version: 3}, migrate.Migration{Name: "2_old", Version: 2}
-	now := migrate.Status{Applied: []migrate.Migration{a, b, c}}
+	a, b := planner.Migration{Name: "1_a", Version: 1}, planner.Migration{Name: "2_b", Version: 2}
+	c, renamed := planner.Migration{Name: "3_c", Version: 3}, planner.Migration{Name: "2_old", Version: 2}
+	now := planner.Status{Applied: []planner.Migration{a, b, c}}
 	for name, tt := range map[string]struct {
-		before migrate.Status
+		before planner.Status
 		want   string
 	}{
-		"overtaken":        {migrate.Status{Applied: []migrate.Migration{a, c}}, "2_b"},
-		"two overtaken":    {migrate.Status{Applied: []migrate.Migration{c}}, "1_a 2_b"},
-		"first check":      {migrate.Status{}, ""},
-		"run by the tool":  {migrate.Status{Applied: []migrate.Migration{a}}, ""},
-		"renamed":          {migrate.Status{Applied: []migrate.Migration{a, renamed, c}}, ""},
-		"restored":         {migrate.Status{Applied: []migrate.Migration{a, c}, MissingFromFolder: []string{"2_b"}}, ""},
-		"reported earlier": {migrate.Status{Applied: []migrate.Migration{a, c}, OutOfOrder: []string{"2_b"}}, ""},
+		"overtaken":        {planner.Status{Applied: []planner.Migration{a, c}}, "2_b"},
+		"two overtaken":    {planner.Status{Applied: []planner.Migration{c}}, "1_a 2_b"},
+		"first check":      {planner.Status{}, ""},
+		"run by the tool":  {planner.Status{Applied: []planner.Migration{a}}, ""},
+		"renamed":          {planner.Status{Applied: []planner.Migration{a, renamed, c}}, ""},
+		"restored":         {planner.Status{Applied: []planner.Migration{a, c}, MissingFromFolder: []string{"2_b"}}, ""},
+		"reported earlier": {planner.Status{Applied: []planner.Migration{a, c}, OutOfOrder: []string{"2_b"}}, ""},
 	} {
 		before := MergedMigrations{status: tt.before}.Summarize().History
 		if got := strings.Join(listLateMigrations(before, now), " "); got != tt.want {

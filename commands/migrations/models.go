@@ -9,13 +9,13 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/migrate/git"
-	"github.com/dbbot/dbbot/ops/migrate/models"
-	"github.com/dbbot/dbbot/ops/migrator"
-	"github.com/dbbot/dbbot/ops/release"
-	"github.com/dbbot/dbbot/ops/review"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/git"
+	"github.com/dbbot/dbbot/ops/migrations/models"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/release"
+	"github.com/dbbot/dbbot/ops/migrations/review"
+	"github.com/dbbot/dbbot/ops/migrations/runner"
 )
 
 // ModelCheck adds the words to release.ModelCheck.
@@ -53,10 +53,10 @@ func (m ModelCheck) DescribeProblem() string {
 
 // ReadModelChange reads only the repository. It returns the zero value for a project without such models, and an error
 // only if another attempt may help.
-func (t Tools) ReadModelChange(ctx context.Context, target ops.Target, set migrate.MigrationSet, base string) (check ModelCheck, _ error) {
+func (t Tools) ReadModelChange(ctx context.Context, target ops.Target, set planner.MigrationSet, base string) (check ModelCheck, _ error) {
 	folder := t.Databases[target.Database].Migrations
 	repository, isInGit := folder.Repository.(*git.Repository)
-	if !isInGit || set.Tool != migrate.Prisma || base == "" {
+	if !isInGit || set.Tool != planner.Prisma || base == "" {
 		return check, nil
 	}
 
@@ -78,7 +78,7 @@ func (t Tools) ReadModelChange(ctx context.Context, target ops.Target, set migra
 
 // CheckModels judges the change from a base commit to the commit of the set, whose SQL must be trusted. It reads the
 // database only if the change adds columns.
-func (t Tools) CheckModels(ctx context.Context, target ops.Target, set migrate.MigrationSet, base string) (ModelCheck, error) {
+func (t Tools) CheckModels(ctx context.Context, target ops.Target, set planner.MigrationSet, base string) (ModelCheck, error) {
 	check, err := t.ReadModelChange(ctx, target, set, base)
 	if err != nil || !check.AddsColumns() {
 		return check, err
@@ -109,7 +109,7 @@ func (t Tools) CheckModels(ctx context.Context, target ops.Target, set migrate.M
 
 // rehearsePendingColumns shares its rehearsal with the plan of the same files.
 func (t Tools) rehearsePendingColumns(
-	ctx context.Context, session migrator.Session, target ops.Target, status migrate.Status,
+	ctx context.Context, session runner.Session, target ops.Target, status planner.Status,
 ) (existsAfterwards map[string]bool, unknownReason string) {
 	const notRehearsed = "The pending migrations have not passed a rehearsal."
 	switch {
@@ -135,10 +135,10 @@ func (t Tools) rehearsePendingColumns(
 }
 
 // findOriginWithoutRows counts the steps as merged if the configured branch has each of their files.
-func (t Tools) findOriginWithoutRows(ctx context.Context, target ops.Target, steps []migrate.Step) review.Origin {
+func (t Tools) findOriginWithoutRows(ctx context.Context, target ops.Target, steps []planner.Step) review.Origin {
 	branch := ReadFolderForStatus(ctx, t.Databases[target.Database].Migrations)
 	for _, step := range steps {
-		hasFile := func(m migrate.Migration) bool { return m.Up != nil && m.Up.Sum == step.File().Sum }
+		hasFile := func(m planner.Migration) bool { return m.Up != nil && m.Up.Sum == step.File().Sum }
 		if branch.Err != nil || !slices.ContainsFunc(branch.Set.Migrations, hasFile) {
 			return review.Unmerged
 		}

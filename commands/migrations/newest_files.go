@@ -6,8 +6,8 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrator"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/runner"
 )
 
 // This file keeps migrate up from choosing its files by an outdated commit.
@@ -17,7 +17,7 @@ const maxFolderReads = 3
 
 // readNewestMigrations reads again if it has joined an earlier fetch, which may lack a merge from just before the call.
 func (t Tools) readNewestMigrations(
-	ctx context.Context, session migrator.Session, wanted wantedSteps,
+	ctx context.Context, session runner.Session, wanted wantedSteps,
 ) (d DatabaseMigrations, err error) {
 	calledAt := time.Now()
 	for range maxFolderReads {
@@ -33,7 +33,7 @@ func (t Tools) readNewestMigrations(
 // withNewestFiles refuses to choose migrations while the repository cannot be reached. People can still name a file,
 // resume one, go down, and approve what was requested before.
 func withNewestFiles(choose stepChooser) stepChooser {
-	return func(status migrate.Status, wanted wantedSteps) ([]migrate.Step, error) {
+	return func(status planner.Status, wanted wantedSteps) ([]planner.Step, error) {
 		steps, err := choose(status, wanted)
 		commit := status.FolderCommit()
 		if err != nil || commit == nil || commit.UnreachableReason == "" {
@@ -53,7 +53,7 @@ func withNewestFiles(choose stepChooser) stepChooser {
 }
 
 // describeCommitAge says since when the branch may have had newer commits.
-func describeCommitAge(c *migrate.Commit) answer.Text {
+func describeCommitAge(c *planner.Commit) answer.Text {
 	return answer.Textf("commit %v, which dbbot read %s ago (%v)",
 		commitLink(c), answer.FormatElapsed(time.Now(), c.ConfirmedAt), answer.MomentSpan(c.ConfirmedAt))
 }

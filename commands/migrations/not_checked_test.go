@@ -9,7 +9,7 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/review/rehearse"
+	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
 )
 
 func TestUntriedPlanIsNotGreenAndNeedsNoFurtherApproval(t *testing.T) {

@@ -2,8 +2,8 @@ package migrations
 
 import (
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/policy"
-	"github.com/dbbot/dbbot/ops/review"
+	"github.com/dbbot/dbbot/ops/migrations/review"
+	"github.com/dbbot/dbbot/ops/rules/policy"
 )
 
 // noteOmittedRows finds the tables of the plan whose rows the newest backup leaves out. That backup then does not count

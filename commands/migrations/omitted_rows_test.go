@@ -7,8 +7,8 @@ import (
 
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/policy"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/rules/policy"
 )
 
 func TestBackupWithoutRowsDoesNotCountForTheirTable(t *testing.T) {
@@ -35,7 +35,7 @@ func TestBackupWithoutRowsDoesNotCountForTheirTable(t *testing.T) {
 	} {
 		newest := backupOfAge(time.Minute)
 		newest.WithoutRows = backup.OmittedTables{tt.omitted}
-		s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles)
+		s := NewMigrationFixture(t, planner.GolangMigrate, MigrationFiles)
 		s.WithPolicy(tt.rule, &FakeRequiredBackups{Newest: newest})
 
 		planned, err := s.ParseChange(t, tt.line).Plan(t.Context())

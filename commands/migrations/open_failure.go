@@ -8,9 +8,9 @@ import (
 
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/trend"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/status/trend"
 )
 
 // failedUndoTTL ends the problem of a down migration that changed nothing, because people may decide to keep the migration.
@@ -28,7 +28,7 @@ func (t Tools) ReadMigrationStateWithoutWaking(ctx context.Context, target ops.T
 		return t.ReadMigrationState(ctx, target)
 	}
 	files := ReadMigrationFiles(ctx, database.Migrations)
-	return NewMigrationState(files.Set, migrate.Status{}, &ops.Error{Message: "dbbot has not woken the database."})
+	return NewMigrationState(files.Set, planner.Status{}, &ops.Error{Message: "dbbot has not woken the database."})
 }
 
 // FindOpenFailure returns the migration at which a request failed. isOpen is false if its file has run, changed or gone
@@ -40,9 +40,9 @@ func (m MigrationState) FindOpenFailure(r approval.Request, now time.Time) (name
 
 	age := now.Sub(r.EndedAt)
 	step, isOpen := ops.Find(listUnfinishedSteps(r), func(step plannedStep) bool {
-		hasName := func(other migrate.Migration) bool { return other.Name == step.Name }
+		hasName := func(other planner.Migration) bool { return other.Name == step.Name }
 		current, _ := ops.Find(m.Set.Migrations, hasName)
-		file := migrate.Step{Migration: current, Down: step.Down}.File()
+		file := planner.Step{Migration: current, Down: step.Down}.File()
 		switch {
 		case file == nil, file.Sum != step.Sum, step.Down && age > failedUndoTTL:
 			return false
@@ -80,7 +80,7 @@ func (m MigrationState) ListStillPending(r approval.Request, now time.Time) []st
 	}
 
 	steps := readUpPlan(r).Steps
-	return migrate.Names(ops.Filter(pending, func(file migrate.Migration) bool {
+	return planner.Names(ops.Filter(pending, func(file planner.Migration) bool {
 		isSame := func(step plannedStep) bool { return step.Name == file.Name && step.Sum == file.Up.Sum }
 		return file.Up != nil && slices.ContainsFunc(steps, isSame)
 	}))

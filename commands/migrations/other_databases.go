@@ -8,8 +8,8 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // maxOtherDatabases limits the databases that a plan for production reads.
@@ -18,8 +18,8 @@ const maxOtherDatabases = 3
 // otherDatabase is a database outside production that gets the same migrations, such as staging.
 type otherDatabase struct {
 	target        ops.Target
-	status        migrate.Status // compares its history with the files of production
-	recordedSteps []migrate.RecordedStep
+	status        planner.Status // compares its history with the files of production
+	recordedSteps []planner.RecordedStep
 	err           error
 }
 
@@ -43,7 +43,7 @@ func (t Tools) readOtherDatabases(ctx context.Context, planned *migrationPreview
 }
 
 // isSameFolder ignores the branch, because staging often has its own.
-func isSameFolder(a, b migrate.Folder) bool {
+func isSameFolder(a, b planner.Folder) bool {
 	if a.Tool != b.Tool || a.Dir != b.Dir || (a.Repository == nil) != (b.Repository == nil) {
 		return false
 	}
@@ -67,7 +67,7 @@ func (m migrationPreview) describeRunOn(other otherDatabase) (ops.Severity, answ
 	}
 
 	var missing []string
-	var runs []migrate.RecordedStep
+	var runs []planner.RecordedStep
 	for _, s := range m.steps {
 		name := s.Step.Migration.Name
 		hasFailed := slices.Contains(other.status.Failed, name) || slices.Contains(other.status.Failed, other.status.RecordedVersion(s.Step.Migration))
@@ -81,7 +81,7 @@ func (m migrationPreview) describeRunOn(other otherDatabase) (ops.Severity, answ
 			return ops.Warning, answer.Textf("failed at %v.", answer.LiteralName(name))
 		case slices.Contains(other.status.Edited, name):
 			return ops.Warning, answer.Textf("has run another version of %v.", answer.LiteralName(name))
-		case !slices.Contains(migrate.Names(other.status.Applied), name):
+		case !slices.Contains(planner.Names(other.status.Applied), name):
 			missing = append(missing, name)
 		case wasRecorded:
 			runs = append(runs, run)
@@ -106,7 +106,7 @@ func (m migrationPreview) describeRunOn(other otherDatabase) (ops.Severity, answ
 	return ops.OK, answer.Textf("ran %s in %s, %v.", files, ops.FormatMilliseconds(took), answer.MomentSpan(runs[len(runs)-1].At))
 }
 
-func findLastRun(recorded []migrate.RecordedStep, name string) (last migrate.RecordedStep, found bool) {
+func findLastRun(recorded []planner.RecordedStep, name string) (last planner.RecordedStep, found bool) {
 	for _, r := range recorded {
 		if r.Name == name && !r.Down && !r.At.Before(last.At) {
 			last, found = r, true

@@ -12,13 +12,13 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // migrationOutcomeView has the details of what a run did. If the run failed, the view says how far it came.
-func migrationOutcomeView(set migrate.MigrationSet, plan MigrationPlan, report apply.Report, err error) answer.View {
+func migrationOutcomeView(set planner.MigrationSet, plan MigrationPlan, report apply.Report, err error) answer.View {
 	view := answer.View{Title: "Migration failed"}
 	if err == nil {
 		view.Title, view.Severity = ops.FormatCount(len(plan.Steps), "migration")+" applied", ops.OK
@@ -49,7 +49,7 @@ func migrationOutcomeView(set migrate.MigrationSet, plan MigrationPlan, report a
 // shortOutcomeView says what a run changed, and where the database is now. The card has the error of a failed run, so
 // this view only adds its statement.
 func shortOutcomeView(
-	title string, set migrate.MigrationSet, plan MigrationPlan, report apply.Report, err error,
+	title string, set planner.MigrationSet, plan MigrationPlan, report apply.Report, err error,
 ) *answer.View {
 	database := answer.StrongSpan(plan.Alias)
 	name := func(version string) answer.Span { return versionSpan(set, version) }
@@ -189,7 +189,7 @@ func describeFailurePosition(f apply.Failure) string {
 // plan was made.
 func (t Tools) readMigrationHistoryIfSameServer(
 	ctx context.Context, alias string, expected approval.DatabaseIdentity,
-) (history migrate.History, isSameServer bool, err error) {
+) (history planner.History, isSameServer bool, err error) {
 	current, history, err := t.Migrator.ReadHistory(ctx, alias)
 	if errors.Is(err, ops.ErrUnavailable) {
 		return history, false, err
@@ -330,7 +330,7 @@ func (d DatabaseMigrations) historyRepairChoices(wasGoingUp bool) []repairChoice
 	}
 	// golang-migrate records the version that it was migrating to. So the up migration to this version failed, or the down
 	// migration to it.
-	position := slices.IndexFunc(d.Set.Migrations, func(m migrate.Migration) bool { return strconv.FormatUint(m.Version, 10) == failed })
+	position := slices.IndexFunc(d.Set.Migrations, func(m planner.Migration) bool { return strconv.FormatUint(m.Version, 10) == failed })
 	if position < 0 && failed != "-1" {
 		return nil // the folder does not contain this version
 	}
@@ -340,7 +340,7 @@ func (d DatabaseMigrations) historyRepairChoices(wasGoingUp bool) []repairChoice
 	}
 	var choices []repairChoice
 	for i := max(position-1, -1); i <= last; i++ {
-		version, claim := migrate.NoVersion, "the tables match the state before the first migration"
+		version, claim := planner.NoVersion, "the tables match the state before the first migration"
 		if i >= 0 {
 			version = strconv.FormatUint(d.Set.Migrations[i].Version, 10)
 			claim = "the tables match the state after " + answer.ShortName(d.Set.Migrations[i].Name)

@@ -7,9 +7,9 @@ import (
 
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/policy"
-	"github.com/dbbot/dbbot/ops/review/rehearse"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
+	"github.com/dbbot/dbbot/ops/rules/policy"
 )
 
 func TestFileThatOverwritesValuesGetsBackupAndKeepsItsColour(t *testing.T) {
@@ -72,7 +72,7 @@ func TestMigrateDownNamesTheValuesThatWereNotSaved(t *testing.T) {
 		"ALTER TABLE orders ADD IF NOT EXISTS rank int; UPDATE orders SET rank = 1;": "",
 	} {
 		files := map[string]string{"3_a.up.sql": up, "3_a.down.sql": "ALTER TABLE orders DROP IF EXISTS rank;"}
-		view := NewMigrationFixture(t, migrate.GolangMigrate, files).Plan(t, "migrate down orders").View
+		view := NewMigrationFixture(t, planner.GolangMigrate, files).Plan(t, "migrate down orders").View
 		card := view.FirstAnswer().FormatText()
 
 		_, rest, _ := strings.Cut(strings.ReplaceAll(card, "`", ""), "The values of ")

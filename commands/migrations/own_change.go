@@ -8,11 +8,11 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/review"
-	"github.com/dbbot/dbbot/ops/review/harm"
-	"github.com/dbbot/dbbot/ops/review/lint/report"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review"
+	"github.com/dbbot/dbbot/ops/migrations/review/harm"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/report"
 )
 
 // The plan of a branch or a pull request judges only its own change. Other pending migrations wait, and run before it.
@@ -44,7 +44,7 @@ func (d DatabaseMigrations) checkChangeHasPlan() error {
 
 // splitWaitingSteps lets the waiting steps run first even if they are newer, because they are merged first. But those after
 // an edited file may need it, so they keep their place.
-func splitWaitingSteps(change *migrate.Change, steps []apply.PreparedStep) (waiting, judged []apply.PreparedStep) {
+func splitWaitingSteps(change *planner.Change, steps []apply.PreparedStep) (waiting, judged []apply.PreparedStep) {
 	isOwn := func(s apply.PreparedStep) bool { return change.AddsOrEdits(s.Step.Migration) }
 	if change == nil || !slices.ContainsFunc(steps, isOwn) {
 		return nil, steps
@@ -129,11 +129,11 @@ func (d DatabaseMigrations) viewOfFiles(ctx context.Context, planErr error) answ
 	return *view
 }
 
-func addLinterFindings(ctx context.Context, view *answer.View, set migrate.MigrationSet) {
-	var added, earlier []migrate.Step
+func addLinterFindings(ctx context.Context, view *answer.View, set planner.MigrationSet) {
+	var added, earlier []planner.Step
 	addedBytes := 0
 	for _, m := range set.Migrations {
-		switch step := (migrate.Step{Migration: m, To: m.Name}); {
+		switch step := (planner.Step{Migration: m, To: m.Name}); {
 		case m.Up == nil:
 		case set.Change.Adds(m):
 			added, addedBytes = append(added, step), addedBytes+len(m.Up.SQL)

@@ -11,11 +11,11 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/review"
-	"github.com/dbbot/dbbot/ops/review/harm"
-	"github.com/dbbot/dbbot/ops/trend"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review"
+	"github.com/dbbot/dbbot/ops/migrations/review/harm"
+	"github.com/dbbot/dbbot/ops/status/trend"
 )
 
 type planQuestion struct {
@@ -110,7 +110,7 @@ func (t Tools) previewAndRehearseMigration(
 	if err != nil {
 		return a, err
 	}
-	var steps []migrate.Step
+	var steps []planner.Step
 	if wanted.usesReverses {
 		steps, err = t.chooseUndoSteps(ctx, session, &a, wanted, chooseSteps)
 	} else {
@@ -124,7 +124,7 @@ func (t Tools) previewAndRehearseMigration(
 		return a, err
 	}
 	a.waitingSteps, a.steps = splitWaitingSteps(a.Set.Change, a.steps)
-	a.appliedCopies = a.Status.FindAppliedCopies(ops.Map(a.steps, func(s apply.PreparedStep) migrate.Step {
+	a.appliedCopies = a.Status.FindAppliedCopies(ops.Map(a.steps, func(s apply.PreparedStep) planner.Step {
 		return s.Step
 	}))
 	a.undone = t.readUndoneFiles(ctx, a.DatabaseMigrations, listUpMigrations(a.steps))

@@ -7,7 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	. "github.com/dbbot/dbbot/commands/commandtest"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -22,7 +22,7 @@ func BenchmarkPlanManyMigrations(b *testing.B) {
 		}
 		files[fmt.Sprintf("%04d_step.up.sql", i+1)] = sql.String()
 	}
-	s := NewMigrationFixture(b, migrate.GolangMigrate, files)
+	s := NewMigrationFixture(b, planner.GolangMigrate, files)
 	s.History.Rows = nil
 	call, err := AllCommands(s.Tools).ParseLine("migrate up orders")
 	if err != nil {

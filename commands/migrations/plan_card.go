@@ -9,10 +9,10 @@ import (
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/policy"
-	"github.com/dbbot/dbbot/ops/review/lint"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint"
+	"github.com/dbbot/dbbot/ops/rules/policy"
 )
 
 // shortPlanView has the harms and the advice, then what changes and the SQL, and then what dbbot has checked. Its title
@@ -266,7 +266,7 @@ func (m migrationPreview) policyRefusals() []answer.Text {
 	if err := m.backup.checkFulfilled(); err != nil {
 		reasons = append(reasons, answer.ErrorText(err))
 	}
-	if err := checkReadableSQL(ops.Map(m.steps, func(s apply.PreparedStep) migrate.Step { return s.Step }), m.backup.rule); err != nil {
+	if err := checkReadableSQL(ops.Map(m.steps, func(s apply.PreparedStep) planner.Step { return s.Step }), m.backup.rule); err != nil {
 		reasons = append(reasons, answer.ErrorText(err))
 	}
 	if closed, opens, err := m.backup.rule.Windows.IsClosed(m.backup.now); closed && err == nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/review/lint"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 )
 
 // buildSupplementView is the short answer for somebody who has just read the card: the details that the card lacks.

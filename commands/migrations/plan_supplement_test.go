@@ -10,7 +10,7 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/review/compare"
+	"github.com/dbbot/dbbot/ops/migrations/review/compare"
 )
 
 func pressPlanButton(t *testing.T, s *MigrationFixture, offer answer.View) answer.View {

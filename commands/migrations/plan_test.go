@@ -14,16 +14,16 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/policy"
-	"github.com/dbbot/dbbot/ops/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/policy"
 	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 func TestMigrationPlanNamesSizeOfDroppedTableOnce(t *testing.T) {
 	t.Parallel()
-	s := NewMigrationFixture(t, migrate.GolangMigrate, map[string]string{"0003_a.up.sql": "SELECT 1;", "0004_b.up.sql": "DROP TABLE customers;"})
+	s := NewMigrationFixture(t, planner.GolangMigrate, map[string]string{"0003_a.up.sql": "SELECT 1;", "0004_b.up.sql": "DROP TABLE customers;"})
 	s.Facts.Tables["public.customers"] = schema.Table{Kind: schema.OrdinaryTable, Rows: 2_000_000, Bytes: 200_000_000}
 	text := s.Plan(t, "migrate up orders").View.FormatText()
 	if want := "0004_b, line 1: customers is dropped (about 2.0 million rows, 191 MB).\n"; !strings.Contains(text, want) {
@@ -79,7 +79,7 @@ func TestMigrateArgumentsAreParsedOrRefused(t *testing.T) {
 }
 
 func TestMigrateUpPlanIsStableAndHidesPasswords(t *testing.T) {
-	s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles)
+	s := NewMigrationFixture(t, planner.GolangMigrate, MigrationFiles)
 	planned := s.Plan(t, "migrate up orders")
 	ExpectGolden(t, "migrate_up_plan.golden", planned.View.FormatText()+"\n\n"+string(planned.Plan)+"\n")
 	if planned.DatabaseIdentity != (approval.DatabaseIdentity{System: "7291", Database: "shop"}) {
@@ -117,7 +117,7 @@ func TestPlanOfManyMigrationsIsTruncatedOnCardAndCompleteInFile(t *testing.T) {
 		}
 		n++
 	}
-	s := NewMigrationFixture(t, migrate.GolangMigrate, many)
+	s := NewMigrationFixture(t, planner.GolangMigrate, many)
 	s.History.Rows = nil
 	view := s.Plan(t, "migrate up orders").View
 	short, whole := answer.TruncateForMessage(view)
@@ -159,7 +159,7 @@ func TestMigrationPlanShowsAllSQLToApproversOrIsRefused(t *testing.T) {
 		for i, size := range test.sizes {
 			files[fmt.Sprintf("000%d_rows.up.sql", i+1)] = file(size)
 		}
-		s := NewMigrationFixture(t, migrate.GolangMigrate, files)
+		s := NewMigrationFixture(t, planner.GolangMigrate, files)
 		s.History.Rows = nil
 		s.Tools.Policy.Entries = []policy.Entry{{Environments: []string{"*"}, Rules: map[ops.Risk]policy.Rule{ops.RiskChange: test.rule}}}
 		planned, err := s.ParseChange(t, "migrate up orders").Plan(t.Context())
@@ -181,7 +181,7 @@ func TestMigrationPlanShowsAllSQLToApproversOrIsRefused(t *testing.T) {
 // Without approvers, dbbot runs larger files, too. The plan is still small enough to be stored, and says what it leaves out.
 func TestPlanOfHugeMigrationFileIsTruncatedWithNote(t *testing.T) {
 	testkit.SkipIfShort(t)
-	s := NewMigrationFixture(t, migrate.GolangMigrate, map[string]string{"0001_rows.up.sql": strings.Repeat("UPDATE orders SET total = 1;\n", 5_000) + "-- " + strings.Repeat("x", migrations.MaxShownSQLBytes)})
+	s := NewMigrationFixture(t, planner.GolangMigrate, map[string]string{"0001_rows.up.sql": strings.Repeat("UPDATE orders SET total = 1;\n", 5_000) + "-- " + strings.Repeat("x", migrations.MaxShownSQLBytes)})
 	s.History.Rows = nil
 	planned := s.Plan(t, "migrate up orders")
 	body, err := json.Marshal(planned.View)
@@ -226,7 +226,7 @@ func TestImpossibleMigrationsAreRefusedWithReason(t *testing.T) {
 		{"migrate resolve 0002_orders rolled-back orders", func(*MigrationFixture) {}, "The database is at 3, and golang-migrate counts all migrations up to that version."},
 	}
 	for _, tt := range tests {
-		s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles)
+		s := NewMigrationFixture(t, planner.GolangMigrate, MigrationFiles)
 		tt.modify(s)
 		_, err := s.ParseChange(t, tt.line).Plan(t.Context())
 		if err == nil || !strings.HasPrefix(err.Error(), tt.want) {

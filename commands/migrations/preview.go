@@ -8,15 +8,15 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/migrate/models"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/models"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review"
+	"github.com/dbbot/dbbot/ops/pg/script"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
-	"github.com/dbbot/dbbot/ops/policy"
-	"github.com/dbbot/dbbot/ops/review"
-	"github.com/dbbot/dbbot/ops/sql/script"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/policy"
 )
 
 type wantedSteps struct {
@@ -46,7 +46,7 @@ type wantedSteps struct {
 }
 
 // stepChooser chooses the migrations of a command.
-type stepChooser func(migrate.Status, wantedSteps) ([]migrate.Step, error)
+type stepChooser func(planner.Status, wantedSteps) ([]planner.Step, error)
 
 // MigrationPlan is what people approve: the files with their checksums, their order, how each one runs, and on which server. The
 // sizes and the use of the tables may change before the run, so they are only in the view.
@@ -55,7 +55,7 @@ type MigrationPlan struct {
 	SystemID      string               `json:"system"`
 	Database      string               `json:"database"`
 	HistorySchema string               `json:"schema"` // of the migration tool's table
-	Tool          migrate.Tool         `json:"tool"`
+	Tool          planner.Tool         `json:"tool"`
 	From          string               `json:"from"`
 	To            string               `json:"to"`
 	Backup        string               `json:"backup"` // see plannedBackup
@@ -104,7 +104,7 @@ type migrationPreview struct {
 	usedColumns    []models.Column // by the new code
 	commitEnds     []string        // the last migrations of the commits that wait
 	otherDatabases []otherDatabase
-	appliedCopies  []migrate.AppliedCopy
+	appliedCopies  []planner.AppliedCopy
 
 	forecastsUndo bool   // the steps apply merged files
 	undoPlan      string // see MigrationPlan.Undo
@@ -112,13 +112,13 @@ type migrationPreview struct {
 }
 
 // prepareStepsIfUnchanged finds the files of the plan in a folder that was read again. It fails if a file is missing or has changed.
-func (m MigrationPlan) prepareStepsIfUnchanged(set migrate.MigrationSet) ([]apply.PreparedStep, error) {
-	var steps []migrate.Step
+func (m MigrationPlan) prepareStepsIfUnchanged(set planner.MigrationSet) ([]apply.PreparedStep, error) {
+	var steps []planner.Step
 	for _, wanted := range m.Steps {
-		step := migrate.Step{
+		step := planner.Step{
 			Down: wanted.Down, From: wanted.From, To: wanted.To, Resume: wanted.Resume, AppliedStatements: wanted.AppliedStatements,
 		}
-		i := slices.IndexFunc(set.Migrations, func(migration migrate.Migration) bool { return migration.Name == wanted.Name })
+		i := slices.IndexFunc(set.Migrations, func(migration planner.Migration) bool { return migration.Name == wanted.Name })
 		if i >= 0 {
 			step.Migration = set.Migrations[i]
 		}

@@ -12,8 +12,8 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/markdown"
-	"github.com/dbbot/dbbot/ops/migrate/git"
+	"github.com/dbbot/dbbot/ops/migrations/git"
+	"github.com/dbbot/dbbot/ops/text/markdown"
 )
 
 // stagingTimeout limits the plan for a database that gets only one line, so that it cannot hold up the comment.

@@ -15,10 +15,10 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/markdown"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/git"
-	"github.com/dbbot/dbbot/ops/migrate/models"
+	"github.com/dbbot/dbbot/ops/migrations/git"
+	"github.com/dbbot/dbbot/ops/migrations/models"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/text/markdown"
 )
 
 // One call of UpdateComments does only so much, to keep within GitHub's limits. The next call continues.
@@ -118,7 +118,7 @@ func (c *Commenter) hashMergedMigrations(ctx context.Context) (string, error) {
 	return string(sum.Sum(nil)), nil
 }
 
-func (c *Commenter) folderOf(d BranchDatabase) migrate.Folder {
+func (c *Commenter) folderOf(d BranchDatabase) planner.Folder {
 	return c.Tools.Databases[d.Target.Database].Migrations
 }
 
@@ -179,7 +179,7 @@ func (c *Commenter) describeForDatabases(ctx context.Context, pull git.PullReque
 		if hasFileInFolder(changedFiles, folder.Dir) {
 			view, err = review.buildView(ctx)
 		}
-		if err == nil && folder.Tool == migrate.Prisma && slices.ContainsFunc(changedFiles, models.IsSchemaFile) {
+		if err == nil && folder.Tool == planner.Prisma && slices.ContainsFunc(changedFiles, models.IsSchemaFile) {
 			err = review.addModelProblem(ctx, &view)
 		}
 		if err != nil {

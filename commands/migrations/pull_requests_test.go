@@ -15,24 +15,24 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/git"
-	"github.com/dbbot/dbbot/ops/migrator"
+	"github.com/dbbot/dbbot/ops/migrations/git"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/runner"
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
 )
 
 // commitFiles is a repository in which each commit adds one file to the branch.
 type commitFiles struct {
-	migrate.Repository
+	planner.Repository
 	added map[string][2]string // by commit: name and SQL
 }
 
-func (c *commitFiles) ReadFolderOrLastKnown(_, revision string, _ time.Duration) (fs.FS, migrate.Commit, error) {
+func (c *commitFiles) ReadFolderOrLastKnown(_, revision string, _ time.Duration) (fs.FS, planner.Commit, error) {
 	files := fstest.MapFS{"3_orders.up.sql": {Data: []byte("CREATE TABLE orders (id bigint, total numeric);")}}
 	if file, found := c.added[revision]; found {
 		files[file[0]] = &fstest.MapFile{Data: []byte(file[1])}
 	}
-	return files, migrate.Commit{ID: revision, Branch: "main"}, nil
+	return files, planner.Commit{ID: revision, Branch: "main"}, nil
 }
 
 func (*commitFiles) Address() string { return "/shop" }
@@ -44,7 +44,7 @@ type readCounter struct {
 	count int
 }
 
-func (r *readCounter) NewSession(database string) migrator.Session {
+func (r *readCounter) NewSession(database string) runner.Session {
 	r.count++
 	return r.FakeMigrator.NewSession(database)
 }
@@ -63,7 +63,7 @@ func newCommentFixture(t *testing.T) *commentFixture {
 	f := &commentFixture{
 		t: t, GitHub: &emulator.GitHub{Token: "token", Repository: "acme/shop"},
 		commits:  &commitFiles{added: map[string][2]string{}},
-		database: &readCounter{FakeMigrator: NewMigrationFixture(t, migrate.GolangMigrate, nil).FakeMigrator},
+		database: &readCounter{FakeMigrator: NewMigrationFixture(t, planner.GolangMigrate, nil).FakeMigrator},
 	}
 	server := httptest.NewServer(f.GitHub)
 	t.Cleanup(server.Close)
@@ -73,7 +73,7 @@ func newCommentFixture(t *testing.T) *commentFixture {
 }
 
 func (c *commentFixture) restart() {
-	folder := migrate.Folder{Tool: migrate.GolangMigrate, Dir: "db", Repository: c.commits}
+	folder := planner.Folder{Tool: planner.GolangMigrate, Dir: "db", Repository: c.commits}
 	c.commenter = &migrations.Commenter{
 		Tools: migrations.Tools{
 			Databases: map[string]command.Database{"orders": {Migrations: folder}}, Migrator: c.database,
@@ -161,7 +161,7 @@ func TestPlanForCodingAgentReplacesCommentOfEarlierVersion(t *testing.T) {
 func TestCommentWaitsForRunningMigration(t *testing.T) {
 	f := newCommentFixture(t)
 	f.push("4_total.up.sql", dropTotalSQL)
-	f.database.History.Running = &migrate.RunningMigration{Name: "3_orders"}
+	f.database.History.Running = &planner.RunningMigration{Name: "3_orders"}
 	if err := f.commenter.UpdateComments(t.Context()); err != nil || len(f.Comments()) > 0 {
 		t.Errorf("got %+v, %v, want no comment yet", f.Comments(), err)
 	}
@@ -181,7 +181,7 @@ func TestRenamedRepositoryGetsHint(t *testing.T) {
 func TestPublicCommentHasNothingFromDatabase(t *testing.T) {
 	f := newCommentFixture(t)
 	f.IsPublic = true
-	f.database.Drift.Created = []migrate.DriftedObject{{Name: "table public.secret"}}
+	f.database.Drift.Created = []planner.DriftedObject{{Name: "table public.secret"}}
 	f.push("4_total.up.sql", dropTotalSQL+"CREATE INDEX ON orders (id);")
 	got := f.expectComment("The plan for the database is critical.", "/db migrate plan orders from #12")
 

@@ -8,14 +8,14 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 )
 
 // This file reports the undone migrations that another tool has applied again.
 
 // describeReapplied says that the migrations have run again after their undo.
-func describeReapplied(reapplied []migrate.UndoneMigration) string {
+func describeReapplied(reapplied []planner.UndoneMigration) string {
 	it := ops.Plural(len(reapplied), "it", "them")
 	return DescribeUndo(reapplied) + " Another tool has since applied " + it + " again."
 }
@@ -55,13 +55,13 @@ func (m MergedMigrations) ReappliedView() (view answer.View, subject string) {
 	view.AddParagraph(ops.NoSeverity, answer.Textf("%s To end the warning in the status: %v",
 		reappliedAdvice, formatAcceptCommand(m.Target, command.AcceptFiles)))
 
-	newest := slices.MaxFunc(reapplied, func(a, b migrate.UndoneMigration) int { return a.At.Compare(b.At) })
-	return view, fmt.Sprint(migrate.UndoneNames(reapplied), newest.At.UnixMicro())
+	newest := slices.MaxFunc(reapplied, func(a, b planner.UndoneMigration) int { return a.At.Compare(b.At) })
+	return view, fmt.Sprint(planner.UndoneNames(reapplied), newest.At.UnixMicro())
 }
 
 // acceptMarkedFiles keeps an undone file that people have just marked as applied from counting as run again.
 func acceptMarkedFiles(
-	ctx context.Context, writer apply.HistoryWriter, set migrate.MigrationSet, before migrate.Status,
+	ctx context.Context, writer apply.HistoryWriter, set planner.MigrationSet, before planner.Status,
 ) error {
 	undone := before.ListUndone(before.Pending)
 	if len(undone) == 0 {
@@ -72,10 +72,10 @@ func acceptMarkedFiles(
 		return err
 	}
 
-	var marked []migrate.Migration
+	var marked []planner.Migration
 	for _, u := range set.CompareWith(history).ListReapplied() {
-		if slices.Contains(migrate.UndoneNames(undone), u.Name) {
-			marked = append(marked, migrate.Migration{Name: u.FormatAcceptedName()})
+		if slices.Contains(planner.UndoneNames(undone), u.Name) {
+			marked = append(marked, planner.Migration{Name: u.FormatAcceptedName()})
 		}
 	}
 	if len(marked) == 0 {

@@ -9,11 +9,11 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/review/compare"
-	"github.com/dbbot/dbbot/ops/review/lint/locking"
-	"github.com/dbbot/dbbot/ops/review/rehearse"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review/compare"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/locking"
+	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // migrateUpRequest is a request for all migrations of a scene.
@@ -51,7 +51,7 @@ func TestRehearsalOnRowsResultsMatchGoldenFile(t *testing.T) {
 	} {
 		trace := whole
 		change(&trace)
-		s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles)
+		s := NewMigrationFixture(t, planner.GolangMigrate, MigrationFiles)
 		s.Tools.Rehearsals = FakeRehearser{OnRows: trace, IsDisabled: true}
 		tools, r := s.Tools, migrateUpRequest(t, s)
 		if !tools.CanRehearseOnRows(r) {
@@ -73,7 +73,7 @@ func TestRehearsalOnOldRowsOffersNewBackup(t *testing.T) {
 	}{
 		{9 * time.Hour, nil, false}, {72 * time.Hour, nil, true}, {9 * time.Hour, failure, true}, {-time.Second, failure, false},
 	} {
-		s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles)
+		s := NewMigrationFixture(t, planner.GolangMigrate, MigrationFiles)
 		s.Tools.Rehearsals = FakeRehearser{OnRows: rehearse.Trace{HasRows: true, RowsAt: requestedAt.Add(-tt.age), Failure: tt.failure}, IsDisabled: true}
 		r := migrateUpRequest(t, s)
 		r.RequestedAt = requestedAt
@@ -92,7 +92,7 @@ func TestRehearsalOnRowsReportsQueriesThatOnlyFailOnRows(t *testing.T) {
 	}
 	for needsRows, want := range map[bool]ops.Severity{true: ops.Critical, false: ops.OK} {
 		failure.NeedsRows = needsRows
-		s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles)
+		s := NewMigrationFixture(t, planner.GolangMigrate, MigrationFiles)
 		report := compare.Report{AccessFailures: []compare.AccessFailure{failure}}
 		s.Tools.Rehearsals = FakeRehearser{OnRows: rehearse.Trace{HasRows: true, Comparison: &report}, IsDisabled: true}
 

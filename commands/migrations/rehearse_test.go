@@ -9,14 +9,14 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/review/lint"
-	"github.com/dbbot/dbbot/ops/review/lint/locking"
-	"github.com/dbbot/dbbot/ops/review/rehearse"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/locking"
+	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
 )
 
 func TestRehearsalAppearsInViewButNotInApprovedPlan(t *testing.T) {
-	s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles)
+	s := NewMigrationFixture(t, planner.GolangMigrate, MigrationFiles)
 	byRules := s.Plan(t, "migrate up orders")
 	s = NewRehearsedFixture(t, SampleRehearsal())
 	planned := s.Plan(t, "migrate up orders")
@@ -173,7 +173,7 @@ func TestPlanSaysNotTriedOnRowsOnlyIfRowsMatter(t *testing.T) {
 		"ALTER TABLE orders ADD note text":                 false,
 		"CREATE TABLE t (a int); INSERT INTO t VALUES (1)": false,
 	} {
-		s := NewMigrationFixture(t, migrate.GolangMigrate, map[string]string{"3_old.up.sql": "", "4_new.up.sql": sql})
+		s := NewMigrationFixture(t, planner.GolangMigrate, map[string]string{"3_old.up.sql": "", "4_new.up.sql": sql})
 		view := s.Plan(t, "migrate up orders").View
 		for _, text := range []string{view.FormatText(), view.Short.FormatText()} {
 			if strings.Contains(text, "not tried on rows") != want {
@@ -196,7 +196,7 @@ func TestUncountedCastOrWriteIsUnknownUnlessTriedOnRows(t *testing.T) {
 		"stopped":     {rehearse.Trace{HasRows: true, StopReason: "It took too long."}, ops.Unknown},
 		"tried":       {passed, ops.OK},
 	} {
-		s := NewMigrationFixture(t, migrate.GolangMigrate, map[string]string{"3_old.up.sql": "", "4_new.up.sql": sql})
+		s := NewMigrationFixture(t, planner.GolangMigrate, map[string]string{"3_old.up.sql": "", "4_new.up.sql": sql})
 		s.Tools.Rehearsals = FakeRehearser{}
 		s.Trace = tt.trace
 
@@ -209,7 +209,7 @@ func TestUncountedCastOrWriteIsUnknownUnlessTriedOnRows(t *testing.T) {
 }
 
 func TestFilesThatAreSlowOnSmallTablesGetWarning(t *testing.T) {
-	s := NewMigrationFixture(t, migrate.GolangMigrate, map[string]string{"3_old.up.sql": "", "4_new.up.sql": "CREATE TABLE t ()"})
+	s := NewMigrationFixture(t, planner.GolangMigrate, map[string]string{"3_old.up.sql": "", "4_new.up.sql": "CREATE TABLE t ()"})
 	s.Tools.Rehearsals, s.Trace = FakeRehearser{}, rehearse.Trace{IsSlowOnRows: true}
 	if card := s.Plan(t, "migrate up orders").View.Short; card.Severity != ops.Warning || !strings.Contains(card.FormatText(), "stopped the files") {
 		t.Errorf("got\n%s\nwant a warning about the time", card.FormatText())

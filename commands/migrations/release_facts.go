@@ -6,9 +6,9 @@ import (
 
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/release"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/release"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // releaseSource implements release.Source.
@@ -25,25 +25,25 @@ func (t Tools) NewReleaseReader(target ops.Target) *release.Reader {
 	}
 }
 
-func (rs releaseSource) ReadFiles(ctx context.Context, commit string) (migrate.MigrationSet, error) {
+func (rs releaseSource) ReadFiles(ctx context.Context, commit string) (planner.MigrationSet, error) {
 	files := rs.tools.ReadFilesOfCommit(ctx, rs.target, commit)
 	return files.Set, files.Err
 }
 
-func (rs releaseSource) ReadHistory(ctx context.Context) (migrate.History, error) {
+func (rs releaseSource) ReadHistory(ctx context.Context) (planner.History, error) {
 	_, history, err := rs.tools.Migrator.ReadHistory(ctx, rs.target.Database)
 	return history, err
 }
 
 func (rs releaseSource) CheckModels(
-	ctx context.Context, set migrate.MigrationSet, base string,
+	ctx context.Context, set planner.MigrationSet, base string,
 ) (release.ModelCheck, error) {
 	check, err := rs.tools.CheckModels(ctx, rs.target, set, base)
 	return release.ModelCheck(check), err
 }
 
 func (rs releaseSource) ReadModelChange(
-	ctx context.Context, set migrate.MigrationSet, base string,
+	ctx context.Context, set planner.MigrationSet, base string,
 ) (release.ModelCheck, error) {
 	check, err := rs.tools.ReadModelChange(ctx, rs.target, set, base)
 	return release.ModelCheck(check), err

@@ -5,8 +5,8 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/review/lint"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 )
 
 // maxAdvisedRenames keeps the advice short. The details of each file have all.
@@ -18,7 +18,7 @@ func isRename(f lint.Finding) bool { return f.Rename != nil && !isAllowed(f) }
 func (m migrationPreview) hasRenames() bool { return slices.ContainsFunc(m.Findings, isRename) }
 
 // newRenameSection returns nil if the findings have no renames.
-func newRenameSection(findings []lint.Finding, tool migrate.Tool) *answer.Section {
+func newRenameSection(findings []lint.Finding, tool planner.Tool) *answer.Section {
 	renames := ops.Map(ops.Filter(findings, isRename), func(f lint.Finding) lint.Rename { return *f.Rename })
 	if len(renames) == 0 {
 		return nil
@@ -38,7 +38,7 @@ func newRenameSection(findings []lint.Finding, tool migrate.Tool) *answer.Sectio
 func (m migrationPreview) renameSection() *answer.Section {
 	section := newRenameSection(m.Findings, m.Set.Tool)
 	for _, other := range m.otherDatabases {
-		applied := migrate.Names(other.status.Applied)
+		applied := planner.Names(other.status.Applied)
 		hasRun := func(f lint.Finding) bool {
 			return isRename(f) && slices.Contains(applied, m.steps[f.Step].Step.Migration.Name)
 		}

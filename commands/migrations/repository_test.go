@@ -14,9 +14,9 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/review"
-	"github.com/dbbot/dbbot/ops/review/rehearse"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review"
+	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
 )
 
 // fakeRepository has a branch, and a pull request that lacks the newest commits of this branch.
@@ -33,11 +33,11 @@ func (*fakeRepository) HasRecentAncestor(context.Context, string, string) (bool,
 
 func (*fakeRepository) FindCommonAncestor(string, string) (string, error) { return "", nil }
 
-func (*fakeRepository) FindBaseBranch(migrate.Commit) string { return "" }
+func (*fakeRepository) FindBaseBranch(planner.Commit) string { return "" }
 
 func (f *fakeRepository) HasOwnCommit(context.Context, string) (bool, error) { return !f.isFork, nil }
 
-func (*fakeRepository) ListPushes(context.Context, migrate.Commit) ([]migrate.Push, error) {
+func (*fakeRepository) ListPushes(context.Context, planner.Commit) ([]planner.Push, error) {
 	return nil, nil
 }
 
@@ -51,8 +51,8 @@ func (*fakeRepository) FindAuthorLogin(context.Context, string) (string, error) 
 
 func (*fakeRepository) Address() string { return "https://github.com/acme/shop" }
 
-func (f *fakeRepository) ReadFolderOrLastKnown(_, at string, _ time.Duration) (fs.FS, migrate.Commit, error) {
-	c := migrate.Commit{ID: "1f0c3ab9d0", Branch: at, Subject: "Gift <notes>", Author: "Ada", URL: "https://github.com/acme/shop/commit/1f0c3ab9d0", ConfirmedAt: time.Unix(1_764_000_000, 0), UnreachableReason: f.unreachableReason}
+func (f *fakeRepository) ReadFolderOrLastKnown(_, at string, _ time.Duration) (fs.FS, planner.Commit, error) {
+	c := planner.Commit{ID: "1f0c3ab9d0", Branch: at, Subject: "Gift <notes>", Author: "Ada", URL: "https://github.com/acme/shop/commit/1f0c3ab9d0", ConfirmedAt: time.Unix(1_764_000_000, 0), UnreachableReason: f.unreachableReason}
 	switch at {
 	case "":
 		return f.branch, c, nil
@@ -64,7 +64,7 @@ func (f *fakeRepository) ReadFolderOrLastKnown(_, at string, _ time.Duration) (f
 
 func newGitFixture(t *testing.T) (*MigrationFixture, *fakeRepository) {
 	t.Helper()
-	s, r := NewMigrationFixture(t, migrate.GolangMigrate, nil), &fakeRepository{branch: fstest.MapFS{}, pullRequest: fstest.MapFS{}}
+	s, r := NewMigrationFixture(t, planner.GolangMigrate, nil), &fakeRepository{branch: fstest.MapFS{}, pullRequest: fstest.MapFS{}}
 	for path, sql := range MigrationFiles {
 		if path < "0004" {
 			r.branch[path] = &fstest.MapFile{Data: []byte(sql)}
@@ -74,7 +74,7 @@ func newGitFixture(t *testing.T) (*MigrationFixture, *fakeRepository) {
 		}
 	}
 	Configure(s.Tools.Databases, "orders", func(d *command.Database) {
-		d.Migrations = migrate.Folder{Tool: migrate.GolangMigrate, Dir: "db", Repository: r}
+		d.Migrations = planner.Folder{Tool: planner.GolangMigrate, Dir: "db", Repository: r}
 	})
 	return s, r
 }
@@ -112,7 +112,7 @@ func TestMigratePlanReadsBranchOrPullRequest(t *testing.T) {
 		}
 	}
 	Configure(s.Tools.Databases, "orders", func(d *command.Database) {
-		d.Migrations = migrate.Folder{Tool: migrate.GolangMigrate, Dir: t.TempDir()}
+		d.Migrations = planner.Folder{Tool: planner.GolangMigrate, Dir: t.TempDir()}
 	})
 	if got := answerOrRefusalWithHint(t, s, "migrate plan orders from #12"); !strings.Contains(got, "which has no branches") {
 		t.Errorf("folder without a repository: got %s, want an error about branches", got)
@@ -167,7 +167,7 @@ func TestPendingMigrationsAreUnknownWhileRepositoryIsUnreachable(t *testing.T) {
 		}
 	}
 	history := HealthyStatus(Orders)
-	history.MigrationHistory.Value = migrate.History{Rows: []migrate.HistoryRow{{Version: "3"}}}
+	history.MigrationHistory.Value = planner.History{Rows: []planner.HistoryRow{{Version: "3"}}}
 	status := migrations.CompareMigrationsWithFolder(history, migrations.FolderReading{Set: mustLoad(t, s.Tools.Databases["orders"].Migrations)})
 	if status.ShortStatus() != "migrations unknown" || status.Finding().Severity != ops.Unknown {
 		t.Errorf("status = %q, %+v, want migrations unknown", status.ShortStatus(), status.Finding())
@@ -203,8 +203,8 @@ func TestOnlyChosenMigrationsRunWhileRepositoryIsUnreachable(t *testing.T) {
 	expectAge("migrate down orders")
 
 	sum := mustLoad(t, s.Tools.Databases["orders"].Migrations).Migrations[3].Up.Sum
-	s.History.Rows = []migrate.HistoryRow{{Version: "4", Dirty: true}}
-	s.History.Partial = &migrate.PartialMigration{Name: "0004_note", Sum: sum, From: "3", To: "4", TotalStatements: 3}
+	s.History.Rows = []planner.HistoryRow{{Version: "4", Dirty: true}}
+	s.History.Partial = &planner.PartialMigration{Name: "0004_note", Sum: sum, From: "3", To: "4", TotalStatements: 3}
 	expectAge("migrate up 1 orders")
 }
 
@@ -214,12 +214,12 @@ type busyRepository struct {
 	beforeMerge fs.FS
 }
 
-func (b *busyRepository) ReadFolderOrLastKnown(string, string, time.Duration) (fs.FS, migrate.Commit, error) {
+func (b *busyRepository) ReadFolderOrLastKnown(string, string, time.Duration) (fs.FS, planner.Commit, error) {
 	if files := b.beforeMerge; files != nil {
 		b.beforeMerge = nil
-		return files, migrate.Commit{ID: "old", ConfirmedAt: time.Now().Add(-time.Minute)}, nil
+		return files, planner.Commit{ID: "old", ConfirmedAt: time.Now().Add(-time.Minute)}, nil
 	}
-	return b.branch, migrate.Commit{ID: "new", ConfirmedAt: time.Now()}, nil
+	return b.branch, planner.Commit{ID: "new", ConfirmedAt: time.Now()}, nil
 }
 
 func TestMigrateUpIgnoresFetchThatBeganBeforeIt(t *testing.T) {
@@ -234,7 +234,7 @@ func TestMigrateUpIgnoresFetchThatBeganBeforeIt(t *testing.T) {
 	}
 }
 
-func mustLoad(t *testing.T, f migrate.Folder) migrate.MigrationSet {
+func mustLoad(t *testing.T, f planner.Folder) planner.MigrationSet {
 	t.Helper()
 	set, err := f.Load()
 	if err != nil {

@@ -11,16 +11,16 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // The card says which restore point dbbot will create, and afterwards how to return to it.
 func TestRestorePointIsCreatedBeforeMigration(t *testing.T) {
 	neon := NewFakeNeon()
-	s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles).WithProvider(neon, nil)
+	s := NewMigrationFixture(t, planner.GolangMigrate, MigrationFiles).WithProvider(neon, nil)
 	planned := s.Plan(t, "migrate up 1 orders")
 	if text := planned.View.FormatText(); !strings.Contains(text, "Restore point: OK, a snapshot of the branch main of shop at Neon, created first\n  If that fails, nothing is run.") || strings.Contains(text, "Backup:") {
 		t.Errorf("plan =\n%s\nwant a snapshot and no backup", text)
@@ -60,7 +60,7 @@ func TestRestorePointIsCreatedBeforeMigration(t *testing.T) {
 
 func TestMigrationDoesNotRunIfRestorePointFails(t *testing.T) {
 	neon := NewFakeNeon()
-	s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles).WithProvider(neon, nil)
+	s := NewMigrationFixture(t, planner.GolangMigrate, MigrationFiles).WithProvider(neon, nil)
 	planned := s.Plan(t, "migrate up 1 orders")
 	neon.ChangeErr = &ops.Error{Message: "Neon has room for no more.", Cause: ops.ErrOutcomeUnclear}
 	_, err := s.ParseChange(t, "migrate up 1 orders").Run(t.Context(), SampleRequest, planned.Plan, IgnoreProgress)
@@ -79,7 +79,7 @@ func TestBackupReplacesRestorePointWithoutProviderSupport(t *testing.T) {
 	none.History.NewPointKind = restorepoint.NoPoint
 	for name, neon := range map[string]*FakeProvider{"no provider": nil, "a plan without": none} {
 		requiredBackups := &FakeRequiredBackups{}
-		s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles).WithPolicy(RestorePointRule, requiredBackups)
+		s := NewMigrationFixture(t, planner.GolangMigrate, MigrationFiles).WithPolicy(RestorePointRule, requiredBackups)
 		if neon != nil {
 			s.WithProvider(neon, requiredBackups)
 		}

@@ -11,10 +11,10 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 	"github.com/dbbot/dbbot/ops/testkit"
 )
 
@@ -23,15 +23,15 @@ const stepwiseSQL = "ALTER TABLE orders ADD COLUMN note text;\nCREATE INDEX CONC
 // newDirtyFixture is a dirty database at version 4. The given number of statements of the failed file are applied.
 func newDirtyFixture(t *testing.T, applied int) *MigrationFixture {
 	t.Helper()
-	s := NewMigrationFixture(t, migrate.GolangMigrate, map[string]string{
+	s := NewMigrationFixture(t, planner.GolangMigrate, map[string]string{
 		"0003_total.up.sql": "SELECT 1;", "0003_total.down.sql": "SELECT 2;", "0004_note.up.sql": stepwiseSQL, "0005_more.up.sql": "SELECT 3;",
 	})
 	set, err := s.Tools.Databases["orders"].Migrations.Load()
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.History.Rows = []migrate.HistoryRow{{Version: "4", Dirty: true}}
-	s.History.Partial = &migrate.PartialMigration{Name: "0004_note", Sum: set.Migrations[1].Up.Sum, From: "3", To: "4", AppliedStatements: applied, TotalStatements: 3}
+	s.History.Rows = []planner.HistoryRow{{Version: "4", Dirty: true}}
+	s.History.Partial = &planner.PartialMigration{Name: "0004_note", Sum: set.Migrations[1].Up.Sum, From: "3", To: "4", AppliedStatements: applied, TotalStatements: 3}
 	return s
 }
 
@@ -92,11 +92,11 @@ func TestMigrationResumeDropsUnfinishedIndexFirst(t *testing.T) {
 // After an unclear run, dbbot shows the possible states, with a button for each.
 func TestUnclearMigrationOffersResumeAndForceButtons(t *testing.T) {
 	s := newDirtyFixture(t, 1)
-	s.History.Rows[0] = migrate.HistoryRow{Version: "3"}
+	s.History.Rows[0] = planner.HistoryRow{Version: "3"}
 	left := s.History.Partial
 	s.History.Partial = nil
 	change, planned := s.ParseChange(t, "migrate up 1 orders"), s.Plan(t, "migrate up 1 orders")
-	s.History.Rows[0], s.History.Partial = migrate.HistoryRow{Version: "4", Dirty: true}, left
+	s.History.Rows[0], s.History.Partial = planner.HistoryRow{Version: "4", Dirty: true}, left
 	s.Report = apply.Report{Failure: &apply.Failure{Name: "0004_note", Path: "0004_note.up.sql", Statement: 1, Line: 2, AppliedStatements: 1}}
 	s.RunErr = &ops.Error{Message: "0004_note.up.sql, line 2 failed."}
 	view, err := change.Run(t.Context(), approval.Request{}, planned.Plan, IgnoreProgress)
@@ -156,13 +156,13 @@ const (
 // newInterruptedFixture is like newDirtyFixture. The file had total statements when it failed.
 func newInterruptedFixture(t *testing.T, sql string, applied, total int) *MigrationFixture {
 	t.Helper()
-	s := NewMigrationFixture(t, migrate.GolangMigrate, map[string]string{
+	s := NewMigrationFixture(t, planner.GolangMigrate, map[string]string{
 		"0003_total.up.sql": "SELECT 1;",
 		"0004_cents.up.sql": sql,
 		"0005_more.up.sql":  "SELECT 3;",
 	})
-	s.History.Rows = []migrate.HistoryRow{{Version: "4", Dirty: true}}
-	s.History.Partial = &migrate.PartialMigration{
+	s.History.Rows = []planner.HistoryRow{{Version: "4", Dirty: true}}
+	s.History.Partial = &planner.PartialMigration{
 		Name:              "0004_cents",
 		Sum:               mustLoad(t, s.Tools.Databases["orders"].Migrations).Migrations[1].Up.Sum,
 		From:              "3",

@@ -11,12 +11,12 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/migrator"
-	"github.com/dbbot/dbbot/ops/release/harmstore"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/release/harmstore"
+	"github.com/dbbot/dbbot/ops/migrations/runner"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // migrationChange is the common part of migrate up, down and goto. They differ only in the steps that they choose.
@@ -172,7 +172,7 @@ func (m migrationChange) createRecoveryPointAndMigrate(
 	if err != nil {
 		return answer.View{}, err
 	}
-	run := migrator.Run{
+	run := runner.Run{
 		Database: plan.Alias,
 		Request:  request,
 		Identity: approval.DatabaseIdentity{System: plan.SystemID, Database: plan.Database},
@@ -234,7 +234,7 @@ func (m migrationChange) createRecoveryPointAndMigrate(
 
 // buildRunView says what a run has done, without what people can do next.
 func buildRunView(
-	request approval.Request, set migrate.MigrationSet, plan MigrationPlan, steps []apply.PreparedStep,
+	request approval.Request, set planner.MigrationSet, plan MigrationPlan, steps []apply.PreparedStep,
 	report apply.Report, err error,
 ) answer.View {
 	if failure := report.Failure; failure != nil && len(report.FinishedSteps) < len(steps) {

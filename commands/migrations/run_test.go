@@ -14,16 +14,16 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 func TestMigrateUpRunsApprovedFiles(t *testing.T) {
-	s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles)
+	s := NewMigrationFixture(t, planner.GolangMigrate, MigrationFiles)
 	change, planned := s.ParseChange(t, "migrate up 2 orders"), s.Plan(t, "migrate up 2 orders")
-	s.Report = apply.Report{FinishedSteps: []apply.FinishedStep{{Step: migrate.Step{Migration: migrate.Migration{Name: "0004_note"}, To: "4"}, Statements: 1, Took: 12 * time.Millisecond}}}
+	s.Report = apply.Report{FinishedSteps: []apply.FinishedStep{{Step: planner.Step{Migration: planner.Migration{Name: "0004_note"}, To: "4"}, Statements: 1, Took: 12 * time.Millisecond}}}
 	view, err := change.Run(t.Context(), approval.Request{ID: 7}, planned.Plan, IgnoreProgress)
 	if err != nil {
 		t.Fatal(err)
@@ -67,7 +67,7 @@ func TestMigrationFilesChangedAfterApprovalDoNotRun(t *testing.T) {
 		{"no folder", func(s *MigrationFixture) { _ = os.RemoveAll(s.Dir) }, "", "Could not read the migrations folder"},
 	}
 	for _, tt := range tests {
-		s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles)
+		s := NewMigrationFixture(t, planner.GolangMigrate, MigrationFiles)
 		change, planned := s.ParseChange(t, "migrate up orders"), s.Plan(t, "migrate up orders")
 		tt.change(s)
 		_, err := change.Run(t.Context(), approval.Request{}, planned.Plan, IgnoreProgress)
@@ -82,7 +82,7 @@ func TestMigrationFilesChangedAfterApprovalDoNotRun(t *testing.T) {
 
 // These differences also make an approval invalid.
 func TestMigrationPlanChangesWithNewFileOrDatabaseVersion(t *testing.T) {
-	s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles)
+	s := NewMigrationFixture(t, planner.GolangMigrate, MigrationFiles)
 	change, was := s.ParseChange(t, "migrate up orders"), s.Plan(t, "migrate up orders")
 	if output := change.DescribeDifference(was.Plan, was.Plan); output != "" {
 		t.Errorf("difference of equal plans = %q, want none", output)
@@ -104,10 +104,10 @@ func TestMigrationPlanChangesWithNewFileOrDatabaseVersion(t *testing.T) {
 }
 
 func TestFailedMigrateUpReportsStatementAndError(t *testing.T) {
-	s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles)
+	s := NewMigrationFixture(t, planner.GolangMigrate, MigrationFiles)
 	change, planned := s.ParseChange(t, "migrate up orders"), s.Plan(t, "migrate up orders")
 	s.Report = apply.Report{
-		FinishedSteps: []apply.FinishedStep{{Step: migrate.Step{Migration: migrate.Migration{Name: "0004_note"}, To: "4"}, Statements: 1, Took: 12 * time.Millisecond}},
+		FinishedSteps: []apply.FinishedStep{{Step: planner.Step{Migration: planner.Migration{Name: "0004_note"}, To: "4"}, Statements: 1, Took: 12 * time.Millisecond}},
 		Failure: &apply.Failure{
 			Name: "0005_index", Path: "0005_index.up.sql", Statement: 0, Line: 1, Column: 34, Text: "CREATE INDEX CONCURRENTLY orders_note ON orders (note);", Code: "23505",
 			Message: "could not create unique index", Hint: "look", AppliedStatements: 0, InvalidIndexes: []string{"public.orders_note"},
@@ -150,7 +150,7 @@ func TestOrphanedMigrationTakesOutcomeFromAppliedSteps(t *testing.T) {
 		{apply.OrphanedRun{Outcome: apply.AllStepsDone}, false, command.ChangeDone, "Everything was applied."},
 		{apply.OrphanedRun{Outcome: apply.NoStepDone}, false, command.ChangeNotDone, "Nothing was applied."},
 		{
-			apply.OrphanedRun{Outcome: apply.SomeStepsDone, FinishedSteps: []migrate.RecordedStep{{Name: "0004_note"}}},
+			apply.OrphanedRun{Outcome: apply.SomeStepsDone, FinishedSteps: []planner.RecordedStep{{Name: "0004_note"}}},
 			false,
 			command.ChangePartial,
 			"1 of 3 files ran: 0004_note. Not finished: 0005_index, 0006_forget.",
@@ -159,7 +159,7 @@ func TestOrphanedMigrationTakesOutcomeFromAppliedSteps(t *testing.T) {
 		{apply.OrphanedRun{Outcome: apply.AllStepsDone}, true, command.ChangeUnclear, "The database is on another server now, or does not answer."},
 	}
 	for _, tt := range tests {
-		s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles)
+		s := NewMigrationFixture(t, planner.GolangMigrate, MigrationFiles)
 		change, planned := s.ParseChange(t, "migrate up orders"), s.Plan(t, "migrate up orders")
 		s.FakeMigrator.OrphanedRun = tt.found
 		if tt.other {
@@ -179,7 +179,7 @@ func TestOrphanedMigrationTakesOutcomeFromAppliedSteps(t *testing.T) {
 func TestResultOfMigrationWarnsOfDeadlocks(t *testing.T) {
 	for _, runErr := range []error{nil, errors.New("failed")} {
 		for deadlocks, wantsWarning := range map[int]bool{0: false, 2: true} {
-			s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles)
+			s := NewMigrationFixture(t, planner.GolangMigrate, MigrationFiles)
 			change, planned := s.ParseChange(t, "migrate up orders"), s.Plan(t, "migrate up orders")
 			s.Report, s.RunErr = apply.Report{FinishedSteps: []apply.FinishedStep{{}}, Deadlocks: deadlocks}, runErr
 

@@ -8,16 +8,16 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/release"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/release"
 )
 
 const unreadSeenFilesText = "dbbot could not read its state database, " +
 	"so it may miss renumbered files and reused numbers."
 
-// SeenFilesReading has the value for migrate.History.Seen.
+// SeenFilesReading has the value for planner.History.Seen.
 type SeenFilesReading struct {
-	Files migrate.SeenFiles
+	Files planner.SeenFiles
 	Err   error
 }
 
@@ -29,7 +29,7 @@ func (t Tools) ReadSeenFiles(ctx context.Context, target ops.Target) SeenFilesRe
 }
 
 // compare compares a folder with a history and the seen files. It adds a note if those could not be read.
-func (s SeenFilesReading) compare(set migrate.MigrationSet, history migrate.History) migrate.Status {
+func (s SeenFilesReading) compare(set planner.MigrationSet, history planner.History) planner.Status {
 	history.Seen = s.Files
 	status := set.CompareWith(history)
 	if s.Err != nil && status.HasUnseenVersions() {
@@ -67,7 +67,7 @@ func (t Tools) updateSeenFiles(ctx context.Context, d DatabaseMigrations) (Datab
 	}
 
 	status := d.Status
-	var sighting migrate.Sighting
+	var sighting planner.Sighting
 	if status.HasUnseenVersions() {
 		// The tool may have applied a commit that was merged while dbbot read the folder and the history.
 		files := t.ReadFilesOfCommit(ctx, d.Target, "")
@@ -84,23 +84,23 @@ func (t Tools) updateSeenFiles(ctx context.Context, d DatabaseMigrations) (Datab
 	}
 
 	next := status.UpdateSeenFiles(sighting)
-	err := migrate.SeenFileRecords.Update(ctx, t.TaskRecords, d.Target.Database,
-		func(stored *migrate.SeenFiles, _ time.Time) { *stored = next })
+	err := planner.SeenFileRecords.Update(ctx, t.TaskRecords, d.Target.Database,
+		func(stored *planner.SeenFiles, _ time.Time) { *stored = next })
 	d.Status = d.Status.CompareWithSeenFiles(next)
 	return d, err
 }
 
 // readSighting reads what else dbbot knows about the files of new versions.
-func (t Tools) readSighting(ctx context.Context, d DatabaseMigrations) (migrate.Sighting, error) {
+func (t Tools) readSighting(ctx context.Context, d DatabaseMigrations) (planner.Sighting, error) {
 	if d.Set.Commit == nil { // a folder on this machine may get its files after they have run
-		return migrate.Sighting{}, nil
+		return planner.Sighting{}, nil
 	}
 
 	record, err := release.Records.Read(ctx, t.TaskRecords, d.Target.Database)
 	if err != nil {
-		return migrate.Sighting{}, err
+		return planner.Sighting{}, err
 	}
-	sighting := migrate.Sighting{
+	sighting := planner.Sighting{
 		HeldNames:           record.Value.ListFilesThatNeverRun(t.Databases[d.Target.Database].ReleaseGates),
 		RunsOnlyMergedFiles: d.Target.IsProduction(),
 	}

@@ -11,8 +11,8 @@ import (
 
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/task"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/rules/task"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/tasktest"
 )
@@ -20,8 +20,8 @@ import (
 // newRenumberedFixture lets dbbot see 3_cents as applied, and then renames it to 4_cents.
 func newRenumberedFixture(t *testing.T) *MigrationFixture {
 	t.Helper()
-	sql := migrate.Goose.FormatMigration("UPDATE orders SET total = total * 100 WHERE id < 50;")
-	s := NewMigrationFixture(t, migrate.Goose, map[string]string{"3_cents.sql": sql})
+	sql := planner.Goose.FormatMigration("UPDATE orders SET total = total * 100 WHERE id < 50;")
+	s := NewMigrationFixture(t, planner.Goose, map[string]string{"3_cents.sql": sql})
 	s.Tools.TaskRecords = &tasktest.MemoryStore{}
 
 	testkit.FailOnError(t, s.Tools.RememberAppliedFiles(t.Context(), Orders))

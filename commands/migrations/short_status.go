@@ -7,8 +7,8 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // maxListedPending is how many pending migrations a short answer lists. Of more, it names the first and the last.
@@ -23,7 +23,7 @@ func (d DatabaseMigrations) shortStatusView(details answer.View) *answer.View {
 		switch s := part.Section; {
 		case s == nil:
 		case s.ID == "pending":
-			short.AddParagraph(ops.NoSeverity, listPendingMigrations(migrate.Names(d.Status.Pending))...)
+			short.AddParagraph(ops.NoSeverity, listPendingMigrations(planner.Names(d.Status.Pending))...)
 		case s.Severity != ops.NoSeverity, s.ID == "after_the_release", s.ID == "changed_outside_migrations":
 			short.AddSections(requests.AsParagraph(*s))
 		}

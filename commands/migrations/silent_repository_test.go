@@ -11,24 +11,24 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 )
 
 // silentRepository gives up later than a read of a folder on this machine.
 type silentRepository struct {
-	migrate.Repository
+	planner.Repository
 	err error
 }
 
-func (s *silentRepository) ReadFolderOrLastKnown(string, string, time.Duration) (fs.FS, migrate.Commit, error) {
+func (s *silentRepository) ReadFolderOrLastKnown(string, string, time.Duration) (fs.FS, planner.Commit, error) {
 	time.Sleep(2 * folderTimeout)
-	return nil, migrate.Commit{}, s.err
+	return nil, planner.Commit{}, s.err
 }
 
 func TestSilentRepositoryEndsReadWithItsOwnError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		want := &ops.Error{Message: "acme/shop did not answer in time."}
-		folder := migrate.Folder{Tool: migrate.Drizzle, Dir: "drizzle", Repository: &silentRepository{err: want}}
+		folder := planner.Folder{Tool: planner.Drizzle, Dir: "drizzle", Repository: &silentRepository{err: want}}
 		if got := ReadMigrationFiles(t.Context(), folder); !errors.Is(got.Err, want) {
 			t.Errorf("got %v, want %v", got.Err, want)
 		}
@@ -36,17 +36,17 @@ func TestSilentRepositoryEndsReadWithItsOwnError(t *testing.T) {
 }
 
 // hangingRepository returns the last known folder when its caller stops waiting.
-type hangingRepository struct{ migrate.Repository }
+type hangingRepository struct{ planner.Repository }
 
-func (*hangingRepository) ReadFolderOrLastKnown(_, _ string, maxWait time.Duration) (fs.FS, migrate.Commit, error) {
+func (*hangingRepository) ReadFolderOrLastKnown(_, _ string, maxWait time.Duration) (fs.FS, planner.Commit, error) {
 	time.Sleep(cmp.Or(maxWait, time.Hour))
-	return fstest.MapFS{"1_a.up.sql": {}}, migrate.Commit{UnreachableReason: "acme/shop does not answer."}, nil
+	return fstest.MapFS{"1_a.up.sql": {}}, planner.Commit{UnreachableReason: "acme/shop does not answer."}, nil
 }
 
 func TestLastKnownFolderArrivesBeforeDeadlineIfRepositoryHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		folder := migrate.Folder{Tool: migrate.GolangMigrate, Repository: &hangingRepository{}}
-		for timeout, read := range map[time.Duration]func(context.Context, migrate.Folder) FolderReading{
+		folder := planner.Folder{Tool: planner.GolangMigrate, Repository: &hangingRepository{}}
+		for timeout, read := range map[time.Duration]func(context.Context, planner.Folder) FolderReading{
 			2 * time.Second:  ReadFolderForStatus,
 			10 * time.Second: ReadMigrationFiles,
 			2 * time.Minute:  ReadMigrationFiles,

@@ -6,7 +6,7 @@ import (
 
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/review/rehearse"
+	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
 )
 
 // newFailingFixture has the pending files 0004_note, 0005_index and 0006_forget, one of which fails in the rehearsal.

@@ -10,13 +10,13 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/migrate/watched"
-	"github.com/dbbot/dbbot/ops/migrator"
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/review"
-	"github.com/dbbot/dbbot/ops/review/harm"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review"
+	"github.com/dbbot/dbbot/ops/migrations/review/harm"
+	"github.com/dbbot/dbbot/ops/migrations/runner"
+	"github.com/dbbot/dbbot/ops/migrations/watched"
+	"github.com/dbbot/dbbot/ops/status/postgres"
 )
 
 // folderTimeout limits the reading of a folder on this machine, which may be on a slow network disk. A repository has a
@@ -27,16 +27,16 @@ const folderTimeout = 20 * time.Second
 type DatabaseMigrations struct {
 	Target        ops.Target
 	server        apply.Server
-	Set           migrate.MigrationSet
-	Status        migrate.Status
-	RecordedSteps []migrate.RecordedStep
-	HistoryRows   []migrate.HistoryRow // rows of the migration tool's own table
+	Set           planner.MigrationSet
+	Status        planner.Status
+	RecordedSteps []planner.RecordedStep
+	HistoryRows   []planner.HistoryRow // rows of the migration tool's own table
 
 	seen SeenFilesReading
 
-	deferrable []migrate.Migration // only after readDeferrable
+	deferrable []planner.Migration // only after readDeferrable
 
-	drift    migrate.Drift // only in plans, and after readMigrationsAndDrift
+	drift    planner.Drift // only in plans, and after readMigrationsAndDrift
 	driftErr error
 
 	watched watched.Record // only after readWatchedMigrations
@@ -55,12 +55,12 @@ func (t Tools) ReadDatabaseMigrations(ctx context.Context, target ops.Target) (D
 // readDatabaseMigrationsAfterMerge reads the files of a revision: a branch, a commit or an unmerged pull request. An empty revision means
 // the configured branch.
 func (t Tools) readDatabaseMigrationsAfterMerge(
-	ctx context.Context, session migrator.Session, wanted wantedSteps,
+	ctx context.Context, session runner.Session, wanted wantedSteps,
 ) (DatabaseMigrations, error) {
 	target := wanted.target
 	s := DatabaseMigrations{Target: target}
 	var files FolderReading
-	var history migrate.History
+	var history planner.History
 	var historyErr error
 	database := t.Databases[target.Database]
 	if !database.HasMigrations() {
@@ -86,7 +86,7 @@ func (t Tools) readDatabaseMigrationsAfterMerge(
 }
 
 // ReadMigrationFiles reads a folder within a time limit.
-func ReadMigrationFiles(ctx context.Context, folder migrate.Folder) FolderReading {
+func ReadMigrationFiles(ctx context.Context, folder planner.Folder) FolderReading {
 	if folder.Repository == nil {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, folderTimeout)
@@ -98,14 +98,14 @@ func ReadMigrationFiles(ctx context.Context, folder migrate.Folder) FolderReadin
 }
 
 // ReadFolderForStatus prefers the last known folder to a slow fetch.
-func ReadFolderForStatus(ctx context.Context, folder migrate.Folder) (reading FolderReading) {
+func ReadFolderForStatus(ctx context.Context, folder planner.Folder) (reading FolderReading) {
 	reading.Set, reading.Err = command.LoadFolderForStatus(ctx, folder)
 	return reading
 }
 
 // describeCommit names the commit of a folder, as a sentence that follows another one. It returns nil if the folder is on dbbot's
 // machine.
-func describeCommit(c *migrate.Commit) answer.Text {
+func describeCommit(c *planner.Commit) answer.Text {
 	if c == nil {
 		return nil
 	}
@@ -135,18 +135,18 @@ var MigrationsTopic = ops.Topic{ID: "migrations", Title: "Migrations"}
 type MigrationState struct {
 	Configured bool
 	fault      *ops.Error // why the state is unknown
-	Status     migrate.Status
-	Set        migrate.MigrationSet
+	Status     planner.Status
+	Set        planner.MigrationSet
 }
 
 type FolderReading struct {
-	Set  migrate.MigrationSet
+	Set  planner.MigrationSet
 	Err  error
 	Seen SeenFilesReading // only for CompareMigrationsWithFolder, whose caller sets it
 }
 
 // ReadFolder returns when ctx ends, even if the disk hangs.
-func ReadFolder(ctx context.Context, folder migrate.Folder, read command.FolderLoader) (reading FolderReading) {
+func ReadFolder(ctx context.Context, folder planner.Folder, read command.FolderLoader) (reading FolderReading) {
 	reading.Set, reading.Err = command.LoadFolder(ctx, folder, read)
 	return reading
 }
@@ -156,13 +156,13 @@ func CompareMigrationsWithFolder(s postgres.Status, f FolderReading) MigrationSt
 		f.Err = s.MigrationHistory.Fault
 	}
 	if f.Err != nil {
-		return NewMigrationState(f.Set, migrate.Status{}, f.Err)
+		return NewMigrationState(f.Set, planner.Status{}, f.Err)
 	}
-	history, _ := s.MigrationHistory.Value.(migrate.History) // empty if the status has not read one
+	history, _ := s.MigrationHistory.Value.(planner.History) // empty if the status has not read one
 	return NewMigrationState(f.Set, f.Seen.compare(f.Set, history), nil)
 }
 
-func NewMigrationState(set migrate.MigrationSet, status migrate.Status, fault error) MigrationState {
+func NewMigrationState(set planner.MigrationSet, status planner.Status, fault error) MigrationState {
 	m := MigrationState{Configured: true, Set: set, Status: status}
 	m.fault = answer.ToOpsError(fault, "The migrations folder could not be read.")
 	if fault == nil && status.IsPendingUnknown() {
@@ -243,7 +243,7 @@ func (m MigrationState) Facts() (f command.FindingFacts) {
 	position = append(position, m.describeLastMigrationInFolder()...)
 	f = command.FindingFacts{OkSummary: position, ProblemLines: []answer.Text{position}}
 	if len(m.Status.Pending) > 0 {
-		f.ProblemLines = append(f.ProblemLines, answer.Text{{Text: "pending: "}, answer.LiteralSpan(answer.JoinNames(migrate.Names(m.Status.Pending)))})
+		f.ProblemLines = append(f.ProblemLines, answer.Text{{Text: "pending: "}, answer.LiteralSpan(answer.JoinNames(planner.Names(m.Status.Pending)))})
 	}
 	if len(m.Set.IgnoredFiles) > 0 {
 		f.AlwaysLines = []answer.Text{{{Text: "the tool ignores "}, answer.LiteralSpan(answer.JoinNames(m.Set.IgnoredFiles))}}

@@ -12,25 +12,25 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/status/postgres"
 )
 
 // A folder on a disk that hangs delays no answer. It blocks one thread, however many people ask.
 func TestHangingMigrationsFolderTimesOutAndBlocksOneThread(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hung, reading := make(chan struct{}), atomic.Int64{}
-		read := func() (migrate.MigrationSet, error) {
+		read := func() (planner.MigrationSet, error) {
 			reading.Add(1)
 			<-hung
-			return migrate.MigrationSet{Migrations: make([]migrate.Migration, 1)}, nil
+			return planner.MigrationSet{Migrations: make([]planner.Migration, 1)}, nil
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
 		asked := make([]func(), 50)
 		for i := range asked {
 			asked[i] = func() {
-				m := migrations.CompareMigrationsWithFolder(HealthyStatus(Orders), migrations.ReadFolder(ctx, migrate.Folder{Dir: "/hung"}, read))
+				m := migrations.CompareMigrationsWithFolder(HealthyStatus(Orders), migrations.ReadFolder(ctx, planner.Folder{Dir: "/hung"}, read))
 				if f := m.Finding(); f.Severity != ops.Unknown || f.Summary != "The migrations folder could not be read in time" {
 					t.Errorf("finding = %+v, want unknown after a timeout", f)
 				}
@@ -40,22 +40,22 @@ func TestHangingMigrationsFolderTimesOutAndBlocksOneThread(t *testing.T) {
 		if n := reading.Load(); n != 1 {
 			t.Errorf("%d threads read the folder, want 1", n)
 		}
-		other := migrations.ReadFolder(t.Context(), migrate.Folder{Dir: "/well"}, func() (migrate.MigrationSet, error) { return migrate.MigrationSet{}, nil })
+		other := migrations.ReadFolder(t.Context(), planner.Folder{Dir: "/well"}, func() (planner.MigrationSet, error) { return planner.MigrationSet{}, nil })
 		if other.Err != nil {
 			t.Errorf("another folder: error = %v, want none", other.Err)
 		}
 		close(hung)
 		synctest.Wait()
-		if f := migrations.ReadFolder(t.Context(), migrate.Folder{Dir: "/hung"}, read); len(f.Set.Migrations) != 1 || f.Err != nil {
+		if f := migrations.ReadFolder(t.Context(), planner.Folder{Dir: "/hung"}, read); len(f.Set.Migrations) != 1 || f.Err != nil {
 			t.Errorf("after the disk is back: got %+v, want 1 migration", f)
 		}
 	})
 }
 
 func TestMismatchOfMigrationHistoryAndFolderSetsFindingSeverity(t *testing.T) {
-	rows := func(rows ...migrate.HistoryRow) postgres.Status {
+	rows := func(rows ...planner.HistoryRow) postgres.Status {
 		s := HealthyStatus(Orders)
-		s.MigrationHistory.Value = migrate.History{Rows: rows}
+		s.MigrationHistory.Value = planner.History{Rows: rows}
 		return s
 	}
 	denied := HealthyStatus(Orders)
@@ -72,21 +72,21 @@ func TestMismatchOfMigrationHistoryAndFolderSetsFindingSeverity(t *testing.T) {
 		short    string
 	}{
 		"never ran":     {rows(), migrations.FolderReading{Set: files}, ops.Warning, "4 migrations pending", "4 migrations pending"},
-		"one to go":     {rows(migrate.HistoryRow{Version: "3"}), migrations.FolderReading{Set: files}, ops.Warning, "1 migration pending", "1 migration pending"},
-		"up to date":    {rows(migrate.HistoryRow{Version: "4"}), migrations.FolderReading{Set: files}, ops.OK, "", "migrations up to date"},
-		"failed":        {rows(migrate.HistoryRow{Version: "3", Dirty: true}), migrations.FolderReading{Set: files}, ops.Critical, "migration 3 failed", "a migration failed"},
-		"unknown":       {rows(migrate.HistoryRow{Version: "9"}), migrations.FolderReading{Set: files}, ops.Warning, "the database has 9, which the folder lacks", "migrations up to date"},
+		"one to go":     {rows(planner.HistoryRow{Version: "3"}), migrations.FolderReading{Set: files}, ops.Warning, "1 migration pending", "1 migration pending"},
+		"up to date":    {rows(planner.HistoryRow{Version: "4"}), migrations.FolderReading{Set: files}, ops.OK, "", "migrations up to date"},
+		"failed":        {rows(planner.HistoryRow{Version: "3", Dirty: true}), migrations.FolderReading{Set: files}, ops.Critical, "migration 3 failed", "a migration failed"},
+		"unknown":       {rows(planner.HistoryRow{Version: "9"}), migrations.FolderReading{Set: files}, ops.Warning, "the database has 9, which the folder lacks", "migrations up to date"},
 		"not permitted": {denied, migrations.FolderReading{Set: files}, ops.Unknown, "no permission to read the migration table", "migrations unknown"},
 		"no folder":     {rows(), migrations.FolderReading{Err: errors.New("pw")}, ops.Unknown, "The migrations folder could not be read", "migrations unknown"},
 		"two of a kind": {
-			rows(migrate.HistoryRow{Version: "4"}),
-			migrations.FolderReading{Set: migrate.MigrationSet{Tool: migrate.GolangMigrate, Faults: []string{"Version 1 has two up files."}}},
+			rows(planner.HistoryRow{Version: "4"}),
+			migrations.FolderReading{Set: planner.MigrationSet{Tool: planner.GolangMigrate, Faults: []string{"Version 1 has two up files."}}},
 			ops.Critical, "Version 1 has two up files", "migrations cannot run",
 		},
 		"cannot run": {
 			rows(),
-			migrations.FolderReading{Set: migrate.MigrationSet{Tool: migrate.GolangMigrate, Migrations: []migrate.Migration{
-				{Name: "1_a", Version: 1, Up: &migrate.File{Path: "1_a.up.sql", SQL: []byte("\xff\xfeS")}},
+			migrations.FolderReading{Set: planner.MigrationSet{Tool: planner.GolangMigrate, Migrations: []planner.Migration{
+				{Name: "1_a", Version: 1, Up: &planner.File{Path: "1_a.up.sql", SQL: []byte("\xff\xfeS")}},
 			}}},
 			ops.Critical, "1 migration pending, and cannot run: 1_a", "1 migration pending",
 		},
@@ -101,8 +101,8 @@ func TestMismatchOfMigrationHistoryAndFolderSetsFindingSeverity(t *testing.T) {
 }
 
 func TestLastMigrationInFolderIsNamedAsItsToolDoes(t *testing.T) {
-	for tool, want := range map[migrate.Tool]string{migrate.GolangMigrate: ", latest in the folder: 0004", migrate.Prisma: ", latest in the folder: 0004_total"} {
-		m := migrations.MigrationState{Set: migrate.MigrationSet{Tool: tool, Migrations: []migrate.Migration{{Name: "0003_orders"}, {Name: "0004_total"}}}}
+	for tool, want := range map[planner.Tool]string{planner.GolangMigrate: ", latest in the folder: 0004", planner.Prisma: ", latest in the folder: 0004_total"} {
+		m := migrations.MigrationState{Set: planner.MigrationSet{Tool: tool, Migrations: []planner.Migration{{Name: "0003_orders"}, {Name: "0004_total"}}}}
 		if got := m.DescribeLastMigrationInFolder(); got[0].Text+got[1].Text != want {
 			t.Errorf("%s: got %s, want %s", tool, got, want)
 		}

@@ -11,11 +11,11 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/review"
-	"github.com/dbbot/dbbot/ops/review/lint"
-	"github.com/dbbot/dbbot/ops/sql/script"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint"
+	"github.com/dbbot/dbbot/ops/pg/script"
 )
 
 // StatementStepName replaces the name of a migration in messages about a statement outside of migrations.
@@ -24,8 +24,8 @@ const StatementStepName = "the statement"
 // PrepareStatement converts SQL to a migration, so that it gets the same checks, locks and retries.
 func PrepareStatement(sql string) apply.PreparedStep {
 	sum := sha256.Sum256([]byte(sql))
-	file := &migrate.File{Path: StatementStepName, SQL: []byte(sql), Sum: hex.EncodeToString(sum[:])}
-	return apply.ParseSteps([]migrate.Step{{Migration: migrate.Migration{Name: StatementStepName, Up: file}}})[0]
+	file := &planner.File{Path: StatementStepName, SQL: []byte(sql), Sum: hex.EncodeToString(sum[:])}
+	return apply.ParseSteps([]planner.Step{{Migration: planner.Migration{Name: StatementStepName, Up: file}}})[0]
 }
 
 // FormatPastTitle says what a step has changed. It returns fallback if dbbot has no words for the change.

@@ -10,8 +10,8 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // StatusCommand shows how far a database's migrations are, and also what the migration tool itself does not report.
@@ -85,13 +85,13 @@ func (d DatabaseMigrations) statusView(asker command.Asker, running *answer.Sect
 		view.Buttons = append([]answer.Button{command.MigratePlanInfo.Button(d.Target)}, view.Buttons...)
 	}
 
-	addList("pending", "Pending", ops.Warning, migrate.Names(v.Pending),
+	addList("pending", "Pending", ops.Warning, planner.Names(v.Pending),
 		"Preview them with /db migrate plan "+command.QuoteArg(d.Target.Database)+".")
 	deferral := "They wait for the release that no longer uses what they drop. dbbot offers them then."
 	if v.IsWaitingForTool() {
 		deferral = "The release does not wait for them. The application must run them at its start."
 	}
-	addList("after_the_release", "After the release", ops.NoSeverity, migrate.Names(listDeferred(v)), deferral)
+	addList("after_the_release", "After the release", ops.NoSeverity, planner.Names(listDeferred(v)), deferral)
 	addList("no_down_migration", "No down migration", ops.NoSeverity, d.recentIrreversible(), "")
 	addList("possibly_never_run", "Possibly never run", ops.NoSeverity, v.Unconfirmed,
 		"Older than the version, but not applied by dbbot. Somebody may have run them by hand.")
@@ -116,7 +116,7 @@ func (d DatabaseMigrations) branchConflictSection() *answer.Section {
 
 // alreadyRanSection shows a pending migration that the database has already applied under another name, with a button that marks
 // this migration as applied.
-func (d DatabaseMigrations) alreadyRanSection(asker command.Asker, renamed migrate.RenamedMigration) *answer.Section {
+func (d DatabaseMigrations) alreadyRanSection(asker command.Asker, renamed planner.RenamedMigration) *answer.Section {
 	fault := d.Status.AlreadyRanError(renamed)
 	section := &answer.Section{
 		ID: "already_applied", Title: "Already applied", Severity: ops.Critical,
@@ -178,7 +178,7 @@ func (d DatabaseMigrations) recentIrreversible() []string {
 	if d.Set.Tool.Definition().LacksDownMigrations {
 		return nil
 	}
-	candidates := migrate.Names(d.Status.Pending)
+	candidates := planner.Names(d.Status.Pending)
 	if n := len(d.Status.Applied); n > 0 {
 		candidates = append(candidates, d.Status.Applied[n-1].Name)
 	}
@@ -254,8 +254,8 @@ func (t Tools) listMigrationRequests(ctx context.Context, target ops.Target) (_ 
 
 // stepLinesOfRequest lists the steps that this request has left in the target database.
 func (d DatabaseMigrations) stepLinesOfRequest(r approval.Request) []answer.Text {
-	steps := ops.Filter(d.RecordedSteps, func(step migrate.RecordedStep) bool { return isStepOfRequest(step, r) })
-	return ops.Map(steps, func(step migrate.RecordedStep) answer.Text {
+	steps := ops.Filter(d.RecordedSteps, func(step planner.RecordedStep) bool { return isStepOfRequest(step, r) })
+	return ops.Map(steps, func(step planner.RecordedStep) answer.Text {
 		direction := "up"
 		if step.Down {
 			direction = "down"
@@ -266,7 +266,7 @@ func (d DatabaseMigrations) stepLinesOfRequest(r approval.Request) []answer.Text
 }
 
 // isStepOfRequest also compares the times, because request numbers start again if dbbot gets a new state database.
-func isStepOfRequest(step migrate.RecordedStep, request approval.Request) bool {
+func isStepOfRequest(step planner.RecordedStep, request approval.Request) bool {
 	return step.Request == int64(request.ID) && !step.At.Before(request.RequestedAt)
 }
 
@@ -274,7 +274,7 @@ func isStepOfRequest(step migrate.RecordedStep, request approval.Request) bool {
 func (d DatabaseMigrations) appliedWithoutRequestSection(requests []approval.Request) *answer.Section {
 	var names []string
 	for _, migration := range slices.Backward(d.Status.Applied) {
-		wasRequested := slices.ContainsFunc(d.RecordedSteps, func(step migrate.RecordedStep) bool {
+		wasRequested := slices.ContainsFunc(d.RecordedSteps, func(step planner.RecordedStep) bool {
 			isUp := step.Name == migration.Name && !step.Down
 			return isUp && slices.ContainsFunc(requests, func(r approval.Request) bool { return isStepOfRequest(step, r) })
 		})

@@ -7,15 +7,15 @@ import (
 	"testing/fstest"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/status/postgres"
 )
 
 func TestStatusIsCriticalIfHistoryIsOutsideSearchPath(t *testing.T) {
-	other := migrate.OtherHistoryTable{Table: "app.schema_migrations", Rows: []migrate.HistoryRow{{Version: "2"}}}
+	other := planner.OtherHistoryTable{Table: "app.schema_migrations", Rows: []planner.HistoryRow{{Version: "2"}}}
 	var status postgres.Status
-	status.MigrationHistory.Value = migrate.History{TableMissing: true, OtherHistoryTables: []migrate.OtherHistoryTable{other}}
-	files := FolderReading{Set: migrate.MigrationSet{Tool: migrate.GolangMigrate}}
+	status.MigrationHistory.Value = planner.History{TableMissing: true, OtherHistoryTables: []planner.OtherHistoryTable{other}}
+	files := FolderReading{Set: planner.MigrationSet{Tool: planner.GolangMigrate}}
 
 	got := CompareMigrationsWithFolder(status, files).Finding()
 	if got.Severity != ops.Critical || !strings.Contains(got.Summary, other.Table) {
@@ -25,8 +25,8 @@ func TestStatusIsCriticalIfHistoryIsOutsideSearchPath(t *testing.T) {
 
 func TestUnreadableHistoryOfPrisma8IsUnknown(t *testing.T) {
 	var status postgres.Status
-	status.MigrationHistory.Value = migrate.History{TableMissing: true, Prisma8: migrate.Prisma8History{IsUnreadable: true}}
-	state := CompareMigrationsWithFolder(status, FolderReading{Set: migrate.MigrationSet{Tool: migrate.Prisma}})
+	status.MigrationHistory.Value = planner.History{TableMissing: true, Prisma8: planner.Prisma8History{IsUnreadable: true}}
+	state := CompareMigrationsWithFolder(status, FolderReading{Set: planner.MigrationSet{Tool: planner.Prisma}})
 	if got := state.Finding(); got.Severity != ops.Unknown || state.ShortStatus() != "migrations unknown" {
 		t.Errorf("got %+v, want an unknown state", got)
 	}
@@ -35,13 +35,13 @@ func TestUnreadableHistoryOfPrisma8IsUnknown(t *testing.T) {
 func TestStatusAcceptsOpenTransactionOnlyInFileOfDrizzle(t *testing.T) {
 	const openSQL = "COMMIT; CREATE INDEX CONCURRENTLY ON t (n); BEGIN;"
 	for _, test := range []struct {
-		tool migrate.Tool
+		tool planner.Tool
 		sql  string
 		want ops.Severity
 	}{
-		{migrate.Drizzle, openSQL, ops.Warning},
-		{migrate.Drizzle, openSQL + "CREATE INDEX CONCURRENTLY ON t (m);", ops.Critical},
-		{migrate.Prisma, openSQL, ops.Critical},
+		{planner.Drizzle, openSQL, ops.Warning},
+		{planner.Drizzle, openSQL + "CREATE INDEX CONCURRENTLY ON t (m);", ops.Critical},
+		{planner.Prisma, openSQL, ops.Critical},
 	} {
 		dir := t.TempDir()
 		files := fstest.MapFS{"20260101000000_index/migration.sql": {Data: []byte(test.sql)}}
@@ -49,7 +49,7 @@ func TestStatusAcceptsOpenTransactionOnlyInFileOfDrizzle(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		set, err := migrate.Folder{Tool: test.tool, Dir: dir}.Load()
+		set, err := planner.Folder{Tool: test.tool, Dir: dir}.Load()
 		got := CompareMigrationsWithFolder(postgres.Status{}, FolderReading{Set: set, Err: err}).Finding()
 		if got.Severity != test.want {
 			t.Errorf("%s, %s: got %+v, want %v", test.tool, test.sql, got, test.want)

@@ -7,8 +7,8 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/migrator"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/runner"
 )
 
 // minReportedWait is the time above which a result mentions a wait.
@@ -16,13 +16,13 @@ const minReportedWait = time.Second
 
 // TableWaiter waits until no old transaction holds a table that a run needs.
 type TableWaiter interface {
-	AwaitTables(ctx context.Context, run migrator.Run) (apply.Report, error)
+	AwaitTables(ctx context.Context, run runner.Run) (apply.Report, error)
 }
 
 // AwaitTablesFirst waits before the backup or restore point of the plan, if it has one, and adds the wait to the run.
 // The view belongs to the error.
 func (r RecoveryPlan) AwaitTablesFirst(
-	ctx context.Context, waiter TableWaiter, run *migrator.Run,
+	ctx context.Context, waiter TableWaiter, run *runner.Run,
 ) (answer.View, error) {
 	if r == (RecoveryPlan{}) {
 		return answer.View{}, nil

@@ -8,9 +8,9 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/migrator"
-	"github.com/dbbot/dbbot/ops/policy"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/runner"
+	"github.com/dbbot/dbbot/ops/rules/policy"
 )
 
 func TestResultMentionsWaitsAboveASecond(t *testing.T) {
@@ -55,7 +55,7 @@ func TestResultMentionsWaitsAboveASecond(t *testing.T) {
 
 type minuteWaiter struct{}
 
-func (minuteWaiter) AwaitTables(context.Context, migrator.Run) (apply.Report, error) {
+func (minuteWaiter) AwaitTables(context.Context, runner.Run) (apply.Report, error) {
 	return apply.Report{Wait: apply.Wait{Duration: time.Minute}}, nil
 }
 
@@ -64,7 +64,7 @@ func TestWaitBeforeTheBackupCountsForTheRun(t *testing.T) {
 		{Backup: policy.BeforeMigration}: time.Minute,
 		{}:                               0,
 	} {
-		var run migrator.Run
+		var run runner.Run
 		_, err := plan.AwaitTablesFirst(t.Context(), minuteWaiter{}, &run)
 		if err != nil || run.EarlierWait.Duration != want {
 			t.Errorf("%+v: got %s and %v, want %s", plan, run.EarlierWait.Duration, err, want)

@@ -8,15 +8,15 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/review"
-	"github.com/dbbot/dbbot/ops/review/harm"
-	"github.com/dbbot/dbbot/ops/review/lint"
-	"github.com/dbbot/dbbot/ops/review/lint/schema"
-	"github.com/dbbot/dbbot/ops/review/summary"
-	"github.com/dbbot/dbbot/ops/sql/script"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review"
+	"github.com/dbbot/dbbot/ops/migrations/review/harm"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrations/review/summary"
+	"github.com/dbbot/dbbot/ops/pg/script"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // formatTitles says what the steps will change and have changed: "Add column orders.note", "Added column orders.note".
@@ -175,8 +175,8 @@ func summarizeSteps(steps []apply.PreparedStep) summary.Summary {
 }
 
 // nameVersion returns the name of the migration that leads to a version, or the version itself if the folder lacks it.
-func nameVersion(set migrate.MigrationSet, version string) string {
-	hasVersion := func(m migrate.Migration) bool { return set.Tool.Definition().RecordedVersion(m) == version }
+func nameVersion(set planner.MigrationSet, version string) string {
+	hasVersion := func(m planner.Migration) bool { return set.Tool.Definition().RecordedVersion(m) == version }
 	if i := slices.IndexFunc(set.Migrations, hasVersion); i >= 0 {
 		return answer.ShortName(set.Migrations[i].Name)
 	}
@@ -184,7 +184,7 @@ func nameVersion(set migrate.MigrationSet, version string) string {
 }
 
 // describeRecordedVersion is for the details, which have the number of a version if the tool itself shows that.
-func describeRecordedVersion(set migrate.MigrationSet, version string) string {
+func describeRecordedVersion(set planner.MigrationSet, version string) string {
 	if set.Tool.Definition().UsesNames {
 		return nameVersion(set, version)
 	}
@@ -192,7 +192,7 @@ func describeRecordedVersion(set migrate.MigrationSet, version string) string {
 }
 
 // versionSpan is nameVersion inside a sentence.
-func versionSpan(set migrate.MigrationSet, version string) answer.Span {
+func versionSpan(set planner.MigrationSet, version string) answer.Span {
 	if version == "" {
 		return answer.Span{Text: nameVersion(set, version)}
 	}
@@ -212,7 +212,7 @@ func formatNameRange(names []string) string {
 }
 
 // commitLink returns the short id of a commit, as a link if the repository has a web page. It returns nil for nil.
-func commitLink(c *migrate.Commit) answer.Text {
+func commitLink(c *planner.Commit) answer.Text {
 	switch {
 	case c == nil:
 		return nil
@@ -223,7 +223,7 @@ func commitLink(c *migrate.Commit) answer.Text {
 }
 
 // describeCommitDoubts says why the files may not be those that people expect. It returns nil if there is no reason.
-func describeCommitDoubts(c *migrate.Commit) (doubts answer.Text) {
+func describeCommitDoubts(c *planner.Commit) (doubts answer.Text) {
 	if c == nil {
 		return nil
 	}

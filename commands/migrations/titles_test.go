@@ -7,7 +7,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 )
 
 func TestUndoOfADeletionSaysThatTheDataStaysLost(t *testing.T) {
@@ -23,7 +23,7 @@ func TestUndoOfADeletionSaysThatTheDataStaysLost(t *testing.T) {
 		{"DROP VIEW totals;", "CREATE VIEW totals AS SELECT 1;", false},
 		{"DROP TYPE mood;", "CREATE TYPE mood AS ENUM ('good');", false},
 	} {
-		m := NewMigrationFixture(t, migrate.GolangMigrate, map[string]string{"3_a.up.sql": test.up, "3_a.down.sql": test.down})
+		m := NewMigrationFixture(t, planner.GolangMigrate, map[string]string{"3_a.up.sql": test.up, "3_a.down.sql": test.down})
 		card := m.Plan(t, "migrate down orders").View.FirstAnswer()
 		warns := strings.Contains(card.FormatText(), "stays lost") && card.Severity >= ops.Warning
 		if warns != test.isLost || strings.Contains(card.Title, "without restoring data") != test.isLost {

@@ -9,17 +9,17 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/migrator"
-	"github.com/dbbot/dbbot/ops/policy"
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/release"
-	"github.com/dbbot/dbbot/ops/review/lint"
-	"github.com/dbbot/dbbot/ops/review/rehearse"
-	"github.com/dbbot/dbbot/ops/task"
-	"github.com/dbbot/dbbot/ops/trend"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/release"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint"
+	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
+	"github.com/dbbot/dbbot/ops/migrations/runner"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/policy"
+	"github.com/dbbot/dbbot/ops/rules/task"
+	"github.com/dbbot/dbbot/ops/status/postgres"
+	"github.com/dbbot/dbbot/ops/status/trend"
 )
 
 type Tools struct {
@@ -52,9 +52,9 @@ type Migrator interface {
 	release.StatementReader
 	TableWaiter
 	StepRunner
-	NewSession(database string) migrator.Session
+	NewSession(database string) runner.Session
 	// ReadHistory is for callers that read nothing else of the database.
-	ReadHistory(ctx context.Context, database string) (apply.Server, migrate.History, error)
+	ReadHistory(ctx context.Context, database string) (apply.Server, planner.History, error)
 	// EditHistory calls edit while it holds the locks of the migration tools. It refuses another server than the approved one.
 	EditHistory(ctx context.Context, database string, r approval.Request, identity approval.DatabaseIdentity,
 		progress ops.Progress, edit func(context.Context, apply.HistoryWriter) error) error
@@ -63,7 +63,7 @@ type Migrator interface {
 // StepRunner runs the steps of approved plans.
 type StepRunner interface {
 	// RunSteps refuses to run on another server than the approved one.
-	RunSteps(ctx context.Context, run migrator.Run) (apply.Report, error)
+	RunSteps(ctx context.Context, run runner.Run) (apply.Report, error)
 	// InspectOrphanedRun ends what a dead process left running, and finds out how many of its steps ran.
 	InspectOrphanedRun(
 		ctx context.Context, database string, r approval.Request, stepCount int,
@@ -72,14 +72,14 @@ type StepRunner interface {
 
 // Rehearser runs migrations in a scratch database and reports the locks, errors and schema changes that it observed.
 type Rehearser interface {
-	// CanRehearse reports whether migrator.Session can rehearse on the schema.
+	// CanRehearse reports whether runner.Session can rehearse on the schema.
 	CanRehearse(database string) bool
 	CanRehearseOnRows(database string) bool
 	// CanRehearseOnBackup reports whether RehearseOnRows can try merged files for which NeedsBackup is true.
 	CanRehearseOnBackup(database string) bool
 	NeedsBackup(ctx context.Context, database string, steps []lint.ParsedStep) (bool, error)
 	// RehearseOnRows uses a copy of the rows. It returns when the rehearsal has ended, which can take minutes.
-	RehearseOnRows(ctx context.Context, database string, current migrate.Status, steps []lint.ParsedStep) rehearse.Trace
+	RehearseOnRows(ctx context.Context, database string, current planner.Status, steps []lint.ParsedStep) rehearse.Trace
 	// FindAndDropOrphaned finds scratch databases whose process has ended. It also drops those that no session uses.
 	FindAndDropOrphaned(ctx context.Context, database string) ([]rehearse.OrphanedDatabase, error)
 }

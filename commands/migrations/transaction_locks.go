@@ -8,10 +8,10 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/review/harm"
-	"github.com/dbbot/dbbot/ops/review/lint"
-	"github.com/dbbot/dbbot/ops/review/lint/locking"
-	"github.com/dbbot/dbbot/ops/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrations/review/harm"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/locking"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
 )
 
 // joinTransactionLocks replaces several warnings about the table locks of one transaction by one. A transaction holds

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
 )
 
 // newIndexFixture has the large tables t1 to t7, of which the last is the largest, and the empty table t0.

@@ -7,11 +7,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/reverse"
-	"github.com/dbbot/dbbot/ops/task"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/reverse"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/task"
 	"github.com/dbbot/dbbot/ops/testkit/tasktest"
 )
 
@@ -25,8 +25,8 @@ func TestUndoOfRowsLogsIfItsRecordCannotBeWritten(t *testing.T) {
 	var log strings.Builder
 	tools := Tools{TaskRecords: fullStore{&tasktest.MemoryStore{}}, Log: slog.New(slog.NewTextHandler(&log, nil))}
 	stored := storedReverses{{Files: []reverse.StoredFile{{Name: "3_double", Reverse: &reverse.Reverse{}}}}}
-	migration := migrate.Migration{Name: "3_double", Down: &migrate.File{IsGenerated: true}}
-	steps := []apply.PreparedStep{{Step: migrate.Step{Migration: migration, Down: true}}}
+	migration := planner.Migration{Name: "3_double", Down: &planner.File{IsGenerated: true}}
+	steps := []apply.PreparedStep{{Step: planner.Step{Migration: migration, Down: true}}}
 
 	tools.recordDataUndos(t.Context(), approval.Request{ID: 7}, stored, steps)
 
@@ -36,8 +36,8 @@ func TestUndoOfRowsLogsIfItsRecordCannotBeWritten(t *testing.T) {
 }
 
 func TestUndoThatRemovesRowsCountsAsALackingMigration(t *testing.T) {
-	migration := migrate.Migration{Name: "3_plans", Down: &migrate.File{IsGenerated: true}}
-	down := apply.PreparedStep{Step: migrate.Step{Migration: migration, Down: true}}
+	migration := planner.Migration{Name: "3_plans", Down: &planner.File{IsGenerated: true}}
+	down := apply.PreparedStep{Step: planner.Step{Migration: migration, Down: true}}
 
 	for _, tt := range []struct {
 		changes reverse.SavedChanges

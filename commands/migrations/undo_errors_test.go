@@ -11,12 +11,12 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/policy"
-	"github.com/dbbot/dbbot/ops/reverse"
-	"github.com/dbbot/dbbot/ops/review/rehearse"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/reverse"
+	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/policy"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/tasktest"
 )
@@ -27,7 +27,7 @@ const addNoteSQL = "ALTER TABLE orders ADD COLUMN note text;"
 func newLoggingFixture(t *testing.T, files map[string]string) (*MigrationFixture, *strings.Builder) {
 	t.Helper()
 	log := &strings.Builder{}
-	s := NewMigrationFixture(t, migrate.GolangMigrate, files)
+	s := NewMigrationFixture(t, planner.GolangMigrate, files)
 	s.Tools.TaskRecords = &tasktest.MemoryStore{}
 	s.Tools.Log = slog.New(slog.NewTextHandler(log, nil))
 	return s, log
@@ -117,7 +117,7 @@ func TestOrphanedRunSaysWhetherItKnowsOfAnUndo(t *testing.T) {
 			}
 			s, log := newLoggingFixture(t, files)
 			s.OrphanedRun = apply.OrphanedRun{Outcome: apply.AllStepsDone}
-			s.OrphanedRun.FinishedSteps = make([]migrate.RecordedStep, 1)
+			s.OrphanedRun.FinishedSteps = make([]planner.RecordedStep, 1)
 			change := s.ParseChange(t, "migrate up orders")
 			plan := s.Plan(t, "migrate up orders").Plan
 			if tt.isFolderGone {

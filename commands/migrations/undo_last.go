@@ -8,8 +8,8 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // offerUndoOfLastMigration names the last migration, with a button that undoes it. If it has neither a down file nor a
@@ -44,8 +44,8 @@ func (t Tools) offerUndoOfLastMigration(ctx context.Context, d DatabaseMigration
 // somebody presses it. That Undo covers the whole request, so it fits only if the request has no other migration.
 func (t Tools) chooseUndoButton(ctx context.Context, d DatabaseMigrations, name string) (answer.Button, error) {
 	steps := d.Status.ListLastUpSteps()
-	last, _ := ops.Find(steps, func(s migrate.RecordedStep) bool { return s.Name == name })
-	stepsOfRequest := ops.Filter(steps, func(s migrate.RecordedStep) bool { return s.Request == last.Request })
+	last, _ := ops.Find(steps, func(s planner.RecordedStep) bool { return s.Name == name })
+	stepsOfRequest := ops.Filter(steps, func(s planner.RecordedStep) bool { return s.Request == last.Request })
 
 	if t.Requests != nil && len(stepsOfRequest) == 1 {
 		request, err := t.Requests.FindRequest(ctx, approval.RequestID(last.Request))

@@ -7,14 +7,14 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/sql/effects"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/pg/effects"
 )
 
 // The tools refuse a history with a gap. So an undo takes the later migrations with it, or returns only values.
 
 // offerWaysPastLaterFiles adds a button to the refusal for each of these that is possible.
-func (m migrationPreview) offerWaysPastLaterFiles(err error, blocked *migrate.LaterError, wanted wantedSteps) error {
+func (m migrationPreview) offerWaysPastLaterFiles(err error, blocked *planner.LaterError, wanted wantedSteps) error {
 	refusal := &ops.Error{Message: answer.ErrorText(err)}
 	suggest := func(name string, flag command.Arg, effect string) {
 		call := ops.CommandCall{Path: command.MigrateDownInfo.Path, Args: maps.Clone(wanted.typedArgs)}
@@ -27,7 +27,7 @@ func (m migrationPreview) offerWaysPastLaterFiles(err error, blocked *migrate.La
 
 	status := m.undo.stored.addToStatus(m.Status)
 	if _, err := status.PlanUndoWithLater(int64(wanted.undoneRequest), wanted.undoneFrom); err == nil {
-		names := answer.JoinFewNames(migrate.Names(blocked.Later))
+		names := answer.JoinFewNames(planner.Names(blocked.Later))
 		suggest("Undo all", command.WithLaterArg, "also undoes "+names+".")
 	}
 	if _, err := m.planReturnOfValues(blocked); err == nil {
@@ -38,7 +38,7 @@ func (m migrationPreview) offerWaysPastLaterFiles(err error, blocked *migrate.La
 }
 
 // planReturnOfValues returns steps that leave the database at its version.
-func (m *migrationPreview) planReturnOfValues(blocked *migrate.LaterError) (steps []migrate.Step, _ error) {
+func (m *migrationPreview) planReturnOfValues(blocked *planner.LaterError) (steps []planner.Step, _ error) {
 	var tables []string
 	for _, own := range blocked.Own {
 		_, file, isFound := m.undo.stored.find(own.Name)
@@ -47,7 +47,7 @@ func (m *migrationPreview) planReturnOfValues(blocked *migrate.LaterError) (step
 		}
 		tables = append(tables, file.Reverse.ListTableKeys()...)
 		version := m.Status.CurrentVersion
-		steps = append(steps, migrate.Step{Migration: own, Down: true, From: version, To: version})
+		steps = append(steps, planner.Step{Migration: own, Down: true, From: version, To: version})
 	}
 	if len(tables) == 0 {
 		return nil, &ops.Error{Message: "No saved values of that request are left to return."}
@@ -63,8 +63,8 @@ func (m *migrationPreview) planReturnOfValues(blocked *migrate.LaterError) (step
 }
 
 // mayReadTables is also true for a file that is gone or cannot be analysed.
-func mayReadTables(set migrate.MigrationSet, name string, tables []string) bool {
-	m, _ := ops.Find(set.Migrations, func(m migrate.Migration) bool { return m.Name == name })
+func mayReadTables(set planner.MigrationSet, name string, tables []string) bool {
+	m, _ := ops.Find(set.Migrations, func(m planner.Migration) bool { return m.Name == name })
 	if m.Up == nil {
 		return true
 	}

@@ -5,11 +5,11 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/reverse"
-	"github.com/dbbot/dbbot/ops/review/lint"
-	"github.com/dbbot/dbbot/ops/review/lint/locking"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/reverse"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/locking"
 )
 
 func TestUndoWarnsOfItsLocksByTheNumberOfReturningRows(t *testing.T) {
@@ -29,11 +29,11 @@ func TestUndoWarnsOfItsLocksByTheNumberOfReturningRows(t *testing.T) {
 	} {
 		table := reverse.SavedTable{SavedChanges: reverse.SavedChanges{Updated: tt.rows}}
 		saved := &reverse.Reverse{First: []string{addColumn}, Tables: []reverse.SavedTable{table}}
-		migration := migrate.Migration{Name: "2_source", Down: migrate.NewGeneratedFile("2_source", sql, sql)}
+		migration := planner.Migration{Name: "2_source", Down: planner.NewGeneratedFile("2_source", sql, sql)}
 		lock := locking.Lock{Relation: "public.likes", Mode: locking.AccessExclusive}
 
 		var m migrationPreview
-		m.steps = apply.ParseSteps([]migrate.Step{{Migration: migration, Down: true}})
+		m.steps = apply.ParseSteps([]planner.Step{{Migration: migration, Down: true}})
 		m.undo.stored = storedReverses{{Files: []reverse.StoredFile{{Name: migration.Name, Reverse: saved}}}}
 		m.WorkByStep = [][]lint.StatementWork{{{Locks: []locking.Lock{lock}}, tt.values}}
 
@@ -49,14 +49,14 @@ func TestUndoWarnsOfItsLocksByTheNumberOfReturningRows(t *testing.T) {
 
 func TestDetailsDoNotBlameStatementForLockOfUndo(t *testing.T) {
 	const sql = "UPDATE likes SET source = 1"
-	migration := migrate.Migration{Name: "2_source", Up: migrate.NewGeneratedFile("2_source", sql, sql)}
+	migration := planner.Migration{Name: "2_source", Up: planner.NewGeneratedFile("2_source", sql, sql)}
 	work := lint.StatementWork{
 		Locks:       []locking.Lock{{Relation: "public.likes", Mode: locking.RowExclusive, Scan: true}},
 		SavingLocks: []locking.Lock{{Relation: "public.likes", Mode: locking.Exclusive}},
 	}
 
 	var m migrationPreview
-	m.steps = apply.ParseSteps([]migrate.Step{{Migration: migration}})
+	m.steps = apply.ParseSteps([]planner.Step{{Migration: migration}})
 	m.WorkByStep = [][]lint.StatementWork{{work}}
 
 	const want = "Before line 1, saving values for Undo: briefly blocks writes of likes; " +

@@ -5,9 +5,9 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/reverse"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/reverse"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // offerUndoOfOrphanedRun is offerUndo for a run whose process has ended, and that has left no file half done.
@@ -43,7 +43,7 @@ func (t Tools) readOrphanedRun(
 		return run, files.Err
 	}
 	for _, step := range plan.Steps[:finishedCount] {
-		m, _ := ops.Find(files.Set.Migrations, func(m migrate.Migration) bool { return m.Name == step.Name })
+		m, _ := ops.Find(files.Set.Migrations, func(m planner.Migration) bool { return m.Name == step.Name })
 		if !m.IsReversible() {
 			run.IrreversibleFile = step.Name
 			run.Reason = "dbbot was interrupted before it could store a reverse."

@@ -11,13 +11,13 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrator"
-	"github.com/dbbot/dbbot/ops/reverse"
-	"github.com/dbbot/dbbot/ops/review/definition"
-	"github.com/dbbot/dbbot/ops/review/rehearse"
-	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/reverse"
+	"github.com/dbbot/dbbot/ops/migrations/review/definition"
+	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
+	"github.com/dbbot/dbbot/ops/migrations/runner"
+	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // An undo is a plan of migrate down. A migration gets the reverse that its run has stored, or else its down file.
@@ -35,8 +35,8 @@ func (s storedReverses) find(name string) (_ reverse.Run, _ reverse.StoredFile, 
 }
 
 // addToStatus returns the status with the reverses as down files.
-func (s storedReverses) addToStatus(status migrate.Status) migrate.Status {
-	var reversed []migrate.Migration
+func (s storedReverses) addToStatus(status planner.Status) planner.Status {
+	var reversed []planner.Migration
 	for _, run := range s {
 		for _, file := range run.Files {
 			reversed = append(reversed, buildReversedMigration(file, reverse.Choices{}))
@@ -64,8 +64,8 @@ type undoPreview struct {
 
 // chooseUndoSteps is chooseSteps with the stored reverses.
 func (t Tools) chooseUndoSteps(
-	ctx context.Context, session migrator.Session, m *migrationPreview, wanted wantedSteps, chooseSteps stepChooser,
-) (steps []migrate.Step, err error) {
+	ctx context.Context, session runner.Session, m *migrationPreview, wanted wantedSteps, chooseSteps stepChooser,
+) (steps []planner.Step, err error) {
 	if wanted.undoneRequest != 0 {
 		if wanted.undoneFrom, err = t.findStartOfRun(ctx, wanted); err != nil {
 			return nil, err
@@ -87,7 +87,7 @@ func (t Tools) chooseUndoSteps(
 	if err == nil && wanted.keepsHistory {
 		err = &ops.Error{Message: "No migration has run since, so only-values is not needed.", Hint: "Leave it out."}
 	}
-	if blocked, hasLater := errors.AsType[*migrate.LaterError](err); hasLater && wanted.keepsHistory {
+	if blocked, hasLater := errors.AsType[*planner.LaterError](err); hasLater && wanted.keepsHistory {
 		steps, err = m.planReturnOfValues(blocked)
 	} else if hasLater {
 		err = m.offerWaysPastLaterFiles(err, blocked, wanted)
@@ -100,7 +100,7 @@ func (t Tools) chooseUndoSteps(
 	if len(reverses) == 0 {
 		return steps, nil
 	}
-	m.undo.hasDownFiles = !wanted.keepsHistory && slices.ContainsFunc(steps, func(s migrate.Step) bool {
+	m.undo.hasDownFiles = !wanted.keepsHistory && slices.ContainsFunc(steps, func(s planner.Step) bool {
 		return s.File().IsGenerated && m.hasDownFile(s.Migration.Name)
 	})
 	if wanted.keepsHistory {
@@ -108,9 +108,9 @@ func (t Tools) chooseUndoSteps(
 			return nil, err
 		}
 	}
-	readSince := tablerows.StoreResult(&m.undo.since, reverse.ReadLaterWrites(history, reverses))
+	readSince := edit.StoreResult(&m.undo.since, reverse.ReadLaterWrites(history, reverses))
 	if _, err := session.RunReadOnly(ctx, readSince); err != nil {
-		first := slices.IndexFunc(steps, func(s migrate.Step) bool { return s.File().IsGenerated })
+		first := slices.IndexFunc(steps, func(s planner.Step) bool { return s.File().IsGenerated })
 		if first > 0 && !errors.Is(err, ops.ErrUnavailable) { // the reverses may fit after the down files
 			m.undo = undoPreview{stored: stored, reverseRefusal: wanted.reverseRefusal, isFirstPart: true}
 			return steps[:first], nil
@@ -131,7 +131,7 @@ func (t Tools) chooseUndoSteps(
 }
 
 func (d DatabaseMigrations) hasDownFile(name string) bool {
-	m, _ := ops.Find(d.Set.Migrations, func(m migrate.Migration) bool { return m.Name == name })
+	m, _ := ops.Find(d.Set.Migrations, func(m planner.Migration) bool { return m.Name == name })
 	return m.Down != nil && !m.Down.IsBlank()
 }
 
@@ -165,7 +165,7 @@ func (t Tools) findStartOfRun(ctx context.Context, wanted wantedSteps) (string, 
 			Message: request.ID.String() + " applied no migrations to this database.",
 			Hint:    "/db migrate history names the request of each migration.",
 		}
-	case time.Since(request.RequestedAt) >= tablerows.UndoTTL:
+	case time.Since(request.RequestedAt) >= edit.UndoTTL:
 		return "", &ops.Error{
 			Message: request.ID.String() + " is older than a week, so it has no Undo any more.",
 			Hint:    "Merge a file that corrects it. If it has a down file, use /db migrate down.",
@@ -182,14 +182,14 @@ func (t Tools) readStoredReverses(ctx context.Context, d DatabaseMigrations) (st
 
 	steps := d.Status.ListLastUpSteps()
 	steps = steps[:min(len(steps), reverse.MaxFiles)]
-	for _, request := range slices.Compact(ops.Map(steps, func(s migrate.RecordedStep) int64 { return s.Request })) {
+	for _, request := range slices.Compact(ops.Map(steps, func(s planner.RecordedStep) int64 { return s.Request })) {
 		run, err := t.readStoredRun(ctx, d.Target.Database, request)
 		if err != nil {
 			return nil, err
 		}
 
 		run.Files = ops.Filter(run.Files, func(file reverse.StoredFile) bool {
-			return slices.ContainsFunc(steps, func(s migrate.RecordedStep) bool {
+			return slices.ContainsFunc(steps, func(s planner.RecordedStep) bool {
 				return s.Request == request && s.Name == file.Name && s.Sum == file.Sum
 			})
 		})
@@ -221,9 +221,9 @@ func newUnreadReversesError(cause error) error {
 }
 
 // explainMissingReverse adds why dbbot has kept no reverse of a file that lacks a down file.
-func (s storedReverses) explainMissingReverse(err error, status migrate.Status) error {
-	name := migrate.FindIrreversibleName(err)
-	step, _ := ops.Find(status.ListLastUpSteps(), func(step migrate.RecordedStep) bool { return step.Name == name })
+func (s storedReverses) explainMissingReverse(err error, status planner.Status) error {
+	name := planner.FindIrreversibleName(err)
+	step, _ := ops.Find(status.ListLastUpSteps(), func(step planner.RecordedStep) bool { return step.Name == name })
 	run, _ := ops.Find(s, func(run reverse.Run) bool { return run.Request == step.Request })
 	if name == "" || run.IrreversibleFile != name || run.Reason == rehearse.NotRehearsedReason {
 		return err
@@ -236,7 +236,7 @@ func (s storedReverses) explainMissingReverse(err error, status migrate.Status) 
 }
 
 // listReverses returns those of the generated steps, in their order.
-func (s storedReverses) listReverses(steps []migrate.Step) (history migrate.HistoryTable, all []*reverse.Reverse) {
+func (s storedReverses) listReverses(steps []planner.Step) (history planner.HistoryTable, all []*reverse.Reverse) {
 	for _, step := range steps {
 		if run, file, _ := s.find(step.Migration.Name); step.File().IsGenerated {
 			history = run.History
@@ -246,20 +246,20 @@ func (s storedReverses) listReverses(steps []migrate.Step) (history migrate.Hist
 	return history, all
 }
 
-func buildReversedMigration(file reverse.StoredFile, choices reverse.Choices) migrate.Migration {
+func buildReversedMigration(file reverse.StoredFile, choices reverse.Choices) planner.Migration {
 	shownSQL := file.Reverse.Mask(maskDefinition).FormatSQL(choices)
-	return migrate.Migration{
+	return planner.Migration{
 		Name:    file.Name,
 		Version: file.Version,
-		Up:      &migrate.File{Path: file.Path, Sum: file.Sum},
-		Down:    migrate.NewGeneratedFile(file.Name, file.Reverse.FormatSQL(choices), shownSQL),
+		Up:      &planner.File{Path: file.Path, Sum: file.Sum},
+		Down:    planner.NewGeneratedFile(file.Name, file.Reverse.FormatSQL(choices), shownSQL),
 	}
 }
 
 func maskDefinition(sql string) string { return definition.NewMask(nil).ApplyToStatement(sql) }
 
 // showSQL hides the secrets in a part of a generated file. Others hide them themselves.
-func showSQL(file *migrate.File, sql string) string {
+func showSQL(file *planner.File, sql string) string {
 	if file.IsGenerated {
 		return maskDefinition(sql)
 	}
@@ -268,8 +268,8 @@ func showSQL(file *migrate.File, sql string) string {
 
 // addStoredReverses returns the folder as the approved plan has seen it, with its generated files.
 func (t Tools) addStoredReverses(
-	ctx context.Context, plan MigrationPlan, set migrate.MigrationSet,
-) (_ migrate.MigrationSet, stored storedReverses, _ error) {
+	ctx context.Context, plan MigrationPlan, set planner.MigrationSet,
+) (_ planner.MigrationSet, stored storedReverses, _ error) {
 	for _, step := range ops.Filter(plan.Steps, func(s plannedStep) bool { return s.ReverseOf != 0 }) {
 		run, err := t.readStoredRun(ctx, plan.Alias, int64(step.ReverseOf))
 		if err != nil {
@@ -278,7 +278,7 @@ func (t Tools) addStoredReverses(
 
 		stored = append(stored, run)
 		if _, file, isFound := (storedReverses{run}).find(step.Name); isFound {
-			others := ops.Filter(set.Migrations, func(m migrate.Migration) bool { return m.Name != step.Name })
+			others := ops.Filter(set.Migrations, func(m planner.Migration) bool { return m.Name != step.Name })
 			set.Migrations = append(others, buildReversedMigration(file, plan.getChoices()))
 		}
 	}
@@ -298,7 +298,7 @@ func (m MigrationPlan) getChoices() reverse.Choices {
 }
 
 // findReverseOf returns the request that has stored the file of a step, or 0 for a file of the folder.
-func (u undoPreview) findReverseOf(step migrate.Step) approval.RequestID {
+func (u undoPreview) findReverseOf(step planner.Step) approval.RequestID {
 	if run, _, _ := u.stored.find(step.Migration.Name); step.File().IsGenerated {
 		return approval.RequestID(run.Request)
 	}

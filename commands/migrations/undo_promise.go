@@ -10,12 +10,12 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/migrator"
-	"github.com/dbbot/dbbot/ops/reverse"
-	"github.com/dbbot/dbbot/ops/review"
-	"github.com/dbbot/dbbot/ops/review/lint"
-	"github.com/dbbot/dbbot/ops/review/rehearse"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/reverse"
+	"github.com/dbbot/dbbot/ops/migrations/review"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint"
+	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
+	"github.com/dbbot/dbbot/ops/migrations/runner"
 )
 
 // If a card says "Can be undone", its files run only with their reverses.
@@ -27,7 +27,7 @@ const (
 )
 
 // sessionWithoutReverses lets the review judge files that will save no values.
-type sessionWithoutReverses struct{ migrator.Session }
+type sessionWithoutReverses struct{ runner.Session }
 
 func (s sessionWithoutReverses) Rehearse(
 	ctx context.Context, steps []lint.ParsedStep, origin review.Origin,

@@ -9,12 +9,12 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/reverse"
-	"github.com/dbbot/dbbot/ops/review/rehearse"
-	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/reverse"
+	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
+	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // undoRecording prepares the undo of a run of up migrations.
@@ -137,7 +137,7 @@ func addUndoOffer(
 	case err != nil:
 		section.Summary = answer.Textf("No Undo, because dbbot could not store the reverse: %s", answer.ErrorText(err))
 	default:
-		until := answer.MomentSpan(request.RequestedAt.Add(tablerows.UndoTTL))
+		until := answer.MomentSpan(request.RequestedAt.Add(edit.UndoTTL))
 		section.Summary = answer.Textf("You can undo this until %v.", until)
 		if finished < stepCount {
 			count := ops.FormatCount(finished, "finished migration")
@@ -163,9 +163,9 @@ func (t Tools) addUndoCheck(
 	defer session.Close()
 
 	var object string
-	steps := ops.Map(prepared, func(s apply.PreparedStep) migrate.Step { return s.Step })
+	steps := ops.Map(prepared, func(s apply.PreparedStep) planner.Step { return s.Step })
 	findDifference := reverse.FindRemainingDifference(stored.listReverses(steps))
-	_, err := session.RunReadOnly(ctx, tablerows.StoreResult(&object, findDifference))
+	_, err := session.RunReadOnly(ctx, edit.StoreResult(&object, findDifference))
 
 	section := answer.Section{ID: "undo_check", Title: "Schema"}
 	switch {
@@ -221,8 +221,8 @@ func (t Tools) noteUndoneFiles(ctx context.Context, outcome *answer.View, undo a
 }
 
 // groupByRequest returns the last run of each migration. Down is set if it has been undone since.
-func groupByRequest(recorded []migrate.RecordedStep) [][]migrate.RecordedStep {
-	byName := map[string]migrate.RecordedStep{}
+func groupByRequest(recorded []planner.RecordedStep) [][]planner.RecordedStep {
+	byName := map[string]planner.RecordedStep{}
 	for _, step := range recorded {
 		if step.Down {
 			step = byName[step.Name]
@@ -231,6 +231,6 @@ func groupByRequest(recorded []migrate.RecordedStep) [][]migrate.RecordedStep {
 		byName[step.Name] = step
 	}
 
-	steps := ops.Map(slices.Sorted(maps.Keys(byName)), func(name string) migrate.RecordedStep { return byName[name] })
-	return ops.GroupBy(steps, func(step migrate.RecordedStep) int64 { return step.Request })
+	steps := ops.Map(slices.Sorted(maps.Keys(byName)), func(name string) planner.RecordedStep { return byName[name] })
+	return ops.GroupBy(steps, func(step planner.RecordedStep) int64 { return step.Request })
 }

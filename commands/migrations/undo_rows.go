@@ -9,11 +9,11 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/reverse"
-	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/reverse"
+	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // This file says which rows an undo returns, and names the others, on its card and in its result.
@@ -170,7 +170,7 @@ func (t Tools) checkUnreturnedRows(
 }
 
 func (t Tools) readUnreturnedRows(ctx context.Context, plan MigrationPlan) (counts []reverse.Count, _ error) {
-	_, stored, err := t.addStoredReverses(ctx, plan, migrate.MigrationSet{})
+	_, stored, err := t.addStoredReverses(ctx, plan, planner.MigrationSet{})
 	var reverses []*reverse.Reverse
 	for _, step := range ops.Filter(plan.Steps, func(s plannedStep) bool { return s.ReverseOf != 0 }) {
 		if _, file, isFound := stored.find(step.Name); isFound && len(file.Reverse.Tables) > 0 {
@@ -183,6 +183,6 @@ func (t Tools) readUnreturnedRows(ctx context.Context, plan MigrationPlan) (coun
 
 	session := t.Migrator.NewSession(plan.Alias)
 	defer session.Close()
-	_, err = session.RunReadOnly(ctx, tablerows.StoreResult(&counts, reverse.ReadUnreturnedRows(reverses)))
+	_, err = session.RunReadOnly(ctx, edit.StoreResult(&counts, reverse.ReadUnreturnedRows(reverses)))
 	return counts, err
 }

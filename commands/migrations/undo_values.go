@@ -11,9 +11,9 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/reverse"
-	"github.com/dbbot/dbbot/ops/sql/script"
-	"github.com/dbbot/dbbot/ops/sql/sqltree"
+	"github.com/dbbot/dbbot/ops/migrations/reverse"
+	"github.com/dbbot/dbbot/ops/pg/script"
+	"github.com/dbbot/dbbot/ops/pg/sqltree"
 )
 
 // chooseValues asks for a value if a required column returns to rows that are newer than the migration.

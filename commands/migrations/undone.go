@@ -9,9 +9,9 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // This file holds the migrations that somebody has undone, and has the words for them.
@@ -22,19 +22,19 @@ type RequestFinder interface {
 }
 
 // DescribeUndo says which request has undone the migrations, for a text that cannot mention a person.
-func DescribeUndo(undone []migrate.UndoneMigration) string {
-	return answer.JoinNonEmpty(" ", ops.Map(groupByUndo(undone), func(group []migrate.UndoneMigration) string {
-		names := answer.JoinFewNames(ops.Map(migrate.UndoneNames(group), ops.PrintableName))
+func DescribeUndo(undone []planner.UndoneMigration) string {
+	return answer.JoinNonEmpty(" ", ops.Map(groupByUndo(undone), func(group []planner.UndoneMigration) string {
+		names := answer.JoinFewNames(ops.Map(planner.UndoneNames(group), ops.PrintableName))
 		return "Request " + approval.RequestID(group[0].Request).String() + " has undone " + names + "."
 	})...)
 }
 
 // DescribeWhoUndid is like DescribeUndo, but names the requester if it finds the request. finder may be nil.
-func DescribeWhoUndid(ctx context.Context, finder RequestFinder, undone []migrate.UndoneMigration) answer.Text {
+func DescribeWhoUndid(ctx context.Context, finder RequestFinder, undone []planner.UndoneMigration) answer.Text {
 	ctx, cancel := context.WithTimeout(ctx, requestLookupTimeout)
 	defer cancel()
 
-	return answer.JoinTexts(" ", ops.Map(groupByUndo(undone), func(group []migrate.UndoneMigration) answer.Text {
+	return answer.JoinTexts(" ", ops.Map(groupByUndo(undone), func(group []planner.UndoneMigration) answer.Text {
 		if finder == nil {
 			return answer.PlainText(DescribeUndo(group))
 		}
@@ -45,7 +45,7 @@ func DescribeWhoUndid(ctx context.Context, finder RequestFinder, undone []migrat
 		if !isSameRequest {
 			return answer.PlainText(DescribeUndo(group))
 		}
-		names := answer.LiteralNames(migrate.UndoneNames(group))
+		names := answer.LiteralNames(planner.UndoneNames(group))
 		return answer.Textf("%v undid %v with request %s.", command.RequesterText(r), names, r.ID)
 	})...)
 }
@@ -55,8 +55,8 @@ const (
 	maxClockSkew         = time.Minute     // between the state database and the migrated one
 )
 
-func groupByUndo(undone []migrate.UndoneMigration) [][]migrate.UndoneMigration {
-	return ops.GroupBy(undone, func(u migrate.UndoneMigration) int64 { return u.Request })
+func groupByUndo(undone []planner.UndoneMigration) [][]planner.UndoneMigration {
+	return ops.GroupBy(undone, func(u planner.UndoneMigration) int64 { return u.Request })
 }
 
 // AdviseOnUndone names the ways on for a number of undone migrations.
@@ -66,13 +66,13 @@ func AdviseOnUndone(count int) string {
 
 // undoneFiles has the pending migrations of a database that somebody has undone.
 type undoneFiles struct {
-	list    []migrate.UndoneMigration
+	list    []planner.UndoneMigration
 	history answer.Text // who undid them
 	advice  answer.Text
 }
 
 // readUndoneFiles asks the state database only if one of the migrations was undone.
-func (t Tools) readUndoneFiles(ctx context.Context, s DatabaseMigrations, pending []migrate.Migration) undoneFiles {
+func (t Tools) readUndoneFiles(ctx context.Context, s DatabaseMigrations, pending []planner.Migration) undoneFiles {
 	undone := s.Status.ListUndone(pending)
 	if len(undone) == 0 {
 		return undoneFiles{}
@@ -140,15 +140,15 @@ func (m migrationPreview) checkUndoneAreNamed(wanted wantedSteps) error {
 }
 
 // listWaitingFiles returns those of the pending migrations that only an earlier undone one holds up.
-func listWaitingFiles(status migrate.Status, pending []migrate.Migration) []migrate.Migration {
-	undone := migrate.UndoneNames(status.ListUndone(pending))
+func listWaitingFiles(status planner.Status, pending []planner.Migration) []planner.Migration {
+	undone := planner.UndoneNames(status.ListUndone(pending))
 	held := pending[len(status.OmitHeld(pending)):]
-	return ops.Filter(held, func(m migrate.Migration) bool { return !slices.Contains(undone, m.Name) })
+	return ops.Filter(held, func(m planner.Migration) bool { return !slices.Contains(undone, m.Name) })
 }
 
 // describeWaitingFiles returns nil if no migration waits behind an undone one.
-func (d DatabaseMigrations) describeWaitingFiles(pending []migrate.Migration) answer.Text {
-	names := migrate.Names(listWaitingFiles(d.Status, pending))
+func (d DatabaseMigrations) describeWaitingFiles(pending []planner.Migration) answer.Text {
+	names := planner.Names(listWaitingFiles(d.Status, pending))
 	if len(names) == 0 {
 		return nil
 	}
@@ -160,7 +160,7 @@ func (u undoneFiles) describeHowToRepeat(target ops.Target) answer.Text {
 	first := groupByUndo(u.list)[0]
 	it := ops.Plural(len(first), "it", "them")
 	if len(first) < len(u.list) {
-		it = answer.JoinNames(migrate.UndoneNames(first))
+		it = answer.JoinNames(planner.UndoneNames(first))
 	}
 	return answer.Textf("To run %s again unchanged: %v", it, formatUpToCommand(first[len(first)-1].Name, target))
 }
@@ -171,9 +171,9 @@ func formatUpToCommand(migration string, target ops.Target) answer.Span {
 }
 
 // listUpMigrations returns the migrations that the steps apply.
-func listUpMigrations(steps []apply.PreparedStep) []migrate.Migration {
+func listUpMigrations(steps []apply.PreparedStep) []planner.Migration {
 	up := ops.Filter(steps, func(s apply.PreparedStep) bool { return !s.Step.Down })
-	return ops.Map(up, func(s apply.PreparedStep) migrate.Migration { return s.Step.Migration })
+	return ops.Map(up, func(s apply.PreparedStep) planner.Migration { return s.Step.Migration })
 }
 
 // repeatedFileSection warns that a plan runs undone files or interrupted commits again. It may be nil.
@@ -205,9 +205,9 @@ func (d DatabaseMigrations) undoneSection() *answer.Section {
 
 // addAdviceAfterUndo tells in the outcome of down steps what to do about the files that the folder still has.
 func (t Tools) addAdviceAfterUndo(
-	outcome *answer.View, target ops.Target, set migrate.MigrationSet, plan MigrationPlan,
+	outcome *answer.View, target ops.Target, set planner.MigrationSet, plan MigrationPlan,
 ) {
-	names := migrate.Names(set.Migrations)
+	names := planner.Names(set.Migrations)
 	count := len(ops.Filter(plan.Steps, func(s plannedStep) bool { return slices.Contains(names, s.Name) }))
 	if count == 0 {
 		return

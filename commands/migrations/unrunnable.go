@@ -8,7 +8,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 )
 
 // unrunnableSection lists the pending files that cannot be run, each with the reason that migrate plan gives. It is nil
@@ -53,7 +53,7 @@ func (d DatabaseMigrations) unrunnableSection() *answer.Section {
 
 // unrunnableFileHint says that a file that cannot run also stops all files after it. The given number of pending
 // migrations come before it and can run.
-func (d DatabaseMigrations) unrunnableFileHint(file *migrate.File, runnable int) string {
+func (d DatabaseMigrations) unrunnableFileHint(file *planner.File, runnable int) string {
 	hint := "Fix this file first."
 	if file.NeedsTool() {
 		hint = RunWithToolFix
@@ -71,7 +71,7 @@ const RunWithToolFix = "Run it with your own tool or application, or rewrite it 
 // describeStop names the next migration after the plan, if it was undone, or if dbbot cannot run it.
 func (m migrationPreview) describeStop() []answer.Text {
 	last, pending := m.steps[len(m.steps)-1].Step, m.Status.Pending
-	next := slices.Index(migrate.Names(pending), last.Migration.Name) + 1
+	next := slices.Index(planner.Names(pending), last.Migration.Name) + 1
 	if last.Down || next == len(pending) {
 		return nil
 	}

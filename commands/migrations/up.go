@@ -6,8 +6,8 @@ import (
 
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // UpCommand applies the pending migrations in the order of the migration tool.
@@ -23,8 +23,8 @@ func (w wantedSteps) limitToPlan(approved MigrationPlan) wantedSteps {
 
 // planUpSteps leaves out the migrations that were merged after an existing request. One that sorts before a requested
 // one stays in the plan if the tool could never run it afterwards.
-func planUpSteps(status migrate.Status, wanted wantedSteps) ([]migrate.Step, error) {
-	isRequested := func(m migrate.Migration) bool { return slices.Contains(wanted.requestedNames, m.Name) }
+func planUpSteps(status planner.Status, wanted wantedSteps) ([]planner.Step, error) {
+	isRequested := func(m planner.Migration) bool { return slices.Contains(wanted.requestedNames, m.Name) }
 	requested := ops.Filter(status.Pending, isRequested)
 	if len(wanted.requestedNames) == 0 || len(status.Failed)+len(requested) == 0 {
 		return status.PlanUp(wanted.count, wanted.toVersion)

@@ -8,19 +8,19 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/policy"
-	"github.com/dbbot/dbbot/ops/review/access"
-	"github.com/dbbot/dbbot/ops/review/harm"
-	"github.com/dbbot/dbbot/ops/review/lint"
-	"github.com/dbbot/dbbot/ops/review/lint/locking"
-	"github.com/dbbot/dbbot/ops/sql/script"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review/access"
+	"github.com/dbbot/dbbot/ops/migrations/review/harm"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/locking"
+	"github.com/dbbot/dbbot/ops/pg/script"
+	"github.com/dbbot/dbbot/ops/rules/policy"
 )
 
 // withReadableSQL refuses the chosen steps before dbbot spends time on them if approvers could not read all of their SQL.
 func (t Tools) withReadableSQL(risk ops.Risk, choose stepChooser) stepChooser {
-	return func(status migrate.Status, wanted wantedSteps) ([]migrate.Step, error) {
+	return func(status planner.Status, wanted wantedSteps) ([]planner.Step, error) {
 		steps, err := choose(status, wanted)
 		if err == nil {
 			err = checkReadableSQL(steps, t.Policy.Rule(risk, wanted.target))
@@ -30,7 +30,7 @@ func (t Tools) withReadableSQL(risk ops.Risk, choose stepChooser) stepChooser {
 }
 
 // checkReadableSQL returns an error if others must approve the steps and a plan has no room for all of their SQL.
-func checkReadableSQL(steps []migrate.Step, rule policy.Rule) error {
+func checkReadableSQL(steps []planner.Step, rule policy.Rule) error {
 	total, readable := 0, 0
 	for _, step := range steps {
 		total += len(step.File().SQL)
@@ -267,7 +267,7 @@ func (m migrationPreview) isBlockingDescribed(f lint.Finding) bool {
 }
 
 // redactedFileSQL is the SQL of a file without passwords. It shows at most bytesLeft bytes and subtracts them.
-func redactedFileSQL(file *migrate.File, bytesLeft *int) answer.Code {
+func redactedFileSQL(file *planner.File, bytesLeft *int) answer.Code {
 	code := answer.Code{Title: fmt.Sprintf("%s, sum %s", ops.Printable(file.Path, answer.MaxNameRunes), file.Sum[:min(len(file.Sum), shortSumLength)])}
 	sql := strings.TrimLeft(file.GetShownSQL(), "\n") // a down section keeps its line numbers
 	if len(sql) > *bytesLeft {

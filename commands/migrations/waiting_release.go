@@ -6,7 +6,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/release"
+	"github.com/dbbot/dbbot/ops/migrations/release"
 )
 
 // addWaitingReleases tells in the outcome of a migration what happens to the builds that waited for it. It adds nothing

@@ -14,13 +14,13 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 )
 
 // branchWithHead also names the commit when it is asked for the branch.
 type branchWithHead struct{ *FakeBranch }
 
-func (b branchWithHead) ReadFolderOrLastKnown(dir, at string, wait time.Duration) (fs.FS, migrate.Commit, error) {
+func (b branchWithHead) ReadFolderOrLastKnown(dir, at string, wait time.Duration) (fs.FS, planner.Commit, error) {
 	head := CommitSHA(len(*b.FakeBranch) - 1)
 	return b.FakeBranch.ReadFolderOrLastKnown(dir, cmp.Or(at, head), wait)
 }

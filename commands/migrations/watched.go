@@ -10,20 +10,20 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/hostvar"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/watched"
-	"github.com/dbbot/dbbot/ops/migrator"
-	"github.com/dbbot/dbbot/ops/toolhistory"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/runner"
+	"github.com/dbbot/dbbot/ops/migrations/watched"
+	"github.com/dbbot/dbbot/ops/pg/toolhistory"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 // readWatchedMigrations is for a database without a folder. If its histories cannot be read, the last background check
 // still names the tool.
 func (t Tools) readWatchedMigrations(
-	ctx context.Context, session migrator.Session, target ops.Target,
+	ctx context.Context, session runner.Session, target ops.Target,
 ) (DatabaseMigrations, error) {
-	d := DatabaseMigrations{Target: target, Set: migrate.MigrationSet{Tool: migrate.NoTool}}
-	d.Status = d.Set.CompareWith(migrate.History{Tool: migrate.NoTool})
+	d := DatabaseMigrations{Target: target, Set: planner.MigrationSet{Tool: planner.NoTool}}
+	d.Status = d.Set.CompareWith(planner.History{Tool: planner.NoTool})
 	d.watched = t.readWatchedRecord(ctx, target)
 
 	var present toolhistory.State
@@ -81,7 +81,7 @@ func nameWatchedTools(target ops.Target, history toolhistory.State) string {
 // FindRunnableTool takes the names of histories' tools, each of which may have alternatives.
 func FindRunnableTool(tools []string) (name string, isFound bool) {
 	names := strings.Split(strings.Join(tools, " or "), " or ")
-	return ops.Find(names, func(name string) bool { return migrate.Tool(strings.ToLower(name)).IsSupported() })
+	return ops.Find(names, func(name string) bool { return planner.Tool(strings.ToLower(name)).IsSupported() })
 }
 
 // adviseFolderSetting returns "" unless dbbot can run one of the tools.

@@ -8,8 +8,8 @@ import (
 
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
-	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/status/alarm"
+	"github.com/dbbot/dbbot/ops/status/problem"
 )
 
 func TestCardWarnsOfWipedDatabaseAndKeepsItsPlan(t *testing.T) {

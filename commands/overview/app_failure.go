@@ -8,9 +8,9 @@ import (
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/postgres/checks"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
-	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/status/postgres/checks"
+	"github.com/dbbot/dbbot/ops/status/problem"
 )
 
 // explainAppFailure looks for the cause among the database's problems, unless a release or migration is the cause.

@@ -13,10 +13,10 @@ import (
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/endpoint"
-	"github.com/dbbot/dbbot/ops/hostvar"
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/postgres/checks"
+	"github.com/dbbot/dbbot/ops/status/endpoint"
+	"github.com/dbbot/dbbot/ops/status/postgres"
+	"github.com/dbbot/dbbot/ops/status/postgres/checks"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 func CheckCommand(t Tools) command.Command {

@@ -10,9 +10,9 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/redis"
-	"github.com/dbbot/dbbot/ops/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/status/redis"
 )
 
 func TestCheckAnswersMatchGoldenFiles(t *testing.T) {
@@ -104,7 +104,7 @@ func TestCheckWarnsOfPendingMigrationThatWidensAccess(t *testing.T) {
 		"ALTER TABLE orders DISABLE ROW LEVEL SECURITY; ALTER TABLE orders ENABLE ROW LEVEL SECURITY;": "",
 		"ALTER TABLE orders ADD note text;":                                                            "",
 	} {
-		s := NewMigrationFixture(t, migrate.GolangMigrate, map[string]string{"0003_total.up.sql": "SELECT 1;", "0004_rows.up.sql": sql})
+		s := NewMigrationFixture(t, planner.GolangMigrate, map[string]string{"0003_total.up.sql": "SELECT 1;", "0004_rows.up.sql": sql})
 		table := s.Facts.Tables["public.orders"]
 		table.Access = schema.Access{Owner: "owner", HasRowSecurity: true, Grants: []schema.Grant{{Role: "web", Right: "SELECT"}}}
 		s.Facts.Role, s.Facts.Tables["public.orders"] = "owner", table
@@ -129,7 +129,7 @@ func TestCheckWarnsOfPendingAndUnknownMigrationsAndFailsUnrunnableOnes(t *testin
 		"critical: 2 migrations pending, and cannot run: 5_dump": {"3_at.up.sql": "", "4_a.up.sql": "SELECT 4;", "5_dump.up.sql": "\\connect shop"},
 		"warning: the database has 3, which the folder lacks":    {"4_a.up.sql": "SELECT 4;"},
 	} {
-		s := NewMigrationFixture(t, migrate.GolangMigrate, files)
+		s := NewMigrationFixture(t, planner.GolangMigrate, files)
 		found := s.Tools.Subjects().Overview.MigrationFindings(t.Context(), Orders)
 		if got := found[0].Severity.String() + ": " + found[0].Summary; len(found) != 1 || got != want {
 			t.Errorf("got %s, want %s", got, want)

@@ -7,7 +7,7 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/status/postgres"
 )
 
 func TestComplaintsAreNeverGreenButQuestionsAre(t *testing.T) {

@@ -19,11 +19,11 @@ import (
 	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup/service"
-	"github.com/dbbot/dbbot/ops/endpoint"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/redis"
+	"github.com/dbbot/dbbot/ops/status/endpoint"
+	"github.com/dbbot/dbbot/ops/status/postgres"
+	"github.com/dbbot/dbbot/ops/status/redis"
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
 )
 
@@ -35,7 +35,7 @@ func simulatedStates(t *testing.T) map[string]Tools {
 		change(&s)
 		all[name] = NewStatusTools(FakeStatus{"orders": s})
 	}
-	// This state needs a second server. A test in ops/postgres reads the same from a real replica.
+	// This state needs a second server. A test in ops/status/postgres reads the same from a real replica.
 	for name, answer := range map[string]string{
 		"a replica far behind":          `{"replicas": [{"name": "replica_b", "state": "streaming", "bytes": 209715200}]}`,
 		"a replica behind for long":     `{"replicas": [{"name": "replica_b", "state": "streaming", "lag": 600}]}`,
@@ -129,11 +129,11 @@ func addMigrationStates(t *testing.T, all map[string]Tools) {
 			}
 		}
 		s := HealthyStatus(Orders)
-		s.MigrationHistory.Value = migrate.History{}
+		s.MigrationHistory.Value = planner.History{}
 		if name == "one failed" {
-			s.MigrationHistory.Value = migrate.History{Rows: []migrate.HistoryRow{{Version: "1", Dirty: true}}}
+			s.MigrationHistory.Value = planner.History{Rows: []planner.HistoryRow{{Version: "1", Dirty: true}}}
 		}
-		folder := migrate.Folder{Tool: migrate.GolangMigrate, Dir: dir}
+		folder := planner.Folder{Tool: planner.GolangMigrate, Dir: dir}
 		tools := NewStatusTools(FakeStatus{"orders": s})
 		tools.Databases = map[string]command.Database{"orders": {Migrations: folder}}
 		all["migrations: "+name] = tools

@@ -15,8 +15,9 @@ import (
 
 // findingPackages are the packages whose findings can be critical.
 var findingPackages = []string{
-	"..", "../../ops/postgres", "../../ops/redis", "../../ops/endpoint", "../../ops/platform/restorepoint",
-	"../../ops/postgres/explain", "../../ops/postgres/diagnose", "../../ops/postgres/backends",
+	"..", "../../ops/status/postgres", "../../ops/status/redis", "../../ops/status/endpoint",
+	"../../ops/platform/restorepoint",
+	"../../ops/status/postgres/explain", "../../ops/status/postgres/diagnose", "../../ops/status/postgres/backends",
 }
 
 // severityFunctions are the functions that make a finding worse, with the index of the argument that describes the problem.

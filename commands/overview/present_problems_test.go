@@ -15,11 +15,11 @@ import (
 	"github.com/dbbot/dbbot/commands/parse"
 	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/status/alarm"
+	"github.com/dbbot/dbbot/ops/status/postgres"
+	"github.com/dbbot/dbbot/ops/status/problem"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
@@ -36,7 +36,7 @@ func expectMentions(t *testing.T, tools Tools, text string, count int, lines ...
 }
 
 func newTwoPendingMigrations(t *testing.T) *MigrationFixture {
-	m := NewMigrationFixture(t, migrate.GolangMigrate, map[string]string{
+	m := NewMigrationFixture(t, planner.GolangMigrate, map[string]string{
 		"3_a.up.sql": "SELECT 3;", "4_b.up.sql": "SELECT 4;", "5_c.up.sql": "SELECT 5;",
 	})
 	status := HealthyStatus(Orders)
@@ -66,7 +66,7 @@ func TestFailedMigrationIsAProblemUntilItsFileRunsChangesOrGoes(t *testing.T) {
 		"corrected":       {func(m *MigrationFixture) { m.WriteFile(t, "4_b.up.sql", "SELECT 6;") }, 0},
 		"reverted":        {func(m *MigrationFixture) { _ = os.Remove(filepath.Join(m.Dir, "4_b.up.sql")) }, 0},
 		"applied by tool": {func(m *MigrationFixture) { m.History.Rows[0].Version = "4" }, 0},
-		"dirty":           {func(m *MigrationFixture) { m.History.Rows[0] = migrate.HistoryRow{Version: "4", Dirty: true} }, 0},
+		"dirty":           {func(m *MigrationFixture) { m.History.Rows[0] = planner.HistoryRow{Version: "4", Dirty: true} }, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := newTwoPendingMigrations(t)

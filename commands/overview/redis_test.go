@@ -7,7 +7,7 @@ import (
 	"github.com/dbbot/dbbot/commands/databases"
 	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/redis"
+	"github.com/dbbot/dbbot/ops/status/redis"
 )
 
 func TestCommandsAgreeOnSeverityOfFailingRedis(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/status/postgres"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
 )
@@ -40,14 +40,14 @@ func TestStatusNamesMigrationsThatTheLiveReleaseLacks(t *testing.T) {
 // unreachableBranch has the content that dbbot read last.
 type unreachableBranch struct{ FakeBranch }
 
-func (u *unreachableBranch) ReadFolderOrLastKnown(dir, at string, wait time.Duration) (fs.FS, migrate.Commit, error) {
+func (u *unreachableBranch) ReadFolderOrLastKnown(dir, at string, wait time.Duration) (fs.FS, planner.Commit, error) {
 	files, commit, err := u.FakeBranch.ReadFolderOrLastKnown(dir, at, wait)
 	commit.UnreachableReason = "acme/shop does not answer."
 	return files, commit, err
 }
 
 func TestChecklistCallsMigrationsUnknownWhileRepositoryIsUnreachable(t *testing.T) {
-	m := NewMigrationFixture(t, migrate.GolangMigrate, nil)
+	m := NewMigrationFixture(t, planner.GolangMigrate, nil)
 	m.Tools.Configure("orders", func(d *command.Database) {
 		d.Migrations.Repository = &unreachableBranch{FakeBranch{3}}
 	})

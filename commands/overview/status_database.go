@@ -15,10 +15,10 @@ import (
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/problems"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/endpoint"
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/postgres/checks"
-	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/status/endpoint"
+	"github.com/dbbot/dbbot/ops/status/postgres"
+	"github.com/dbbot/dbbot/ops/status/postgres/checks"
+	"github.com/dbbot/dbbot/ops/status/problem"
 )
 
 type DatabaseStatus struct {

@@ -10,12 +10,12 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/postgres/checks"
-	"github.com/dbbot/dbbot/ops/problem"
-	"github.com/dbbot/dbbot/ops/release"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/release"
+	"github.com/dbbot/dbbot/ops/status/alarm"
+	"github.com/dbbot/dbbot/ops/status/postgres"
+	"github.com/dbbot/dbbot/ops/status/postgres/checks"
+	"github.com/dbbot/dbbot/ops/status/problem"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/tasktest"
 )
@@ -196,14 +196,14 @@ func TestMissingMigrationOfWaitingCodeDoesNotExplainStoppedTraffic(t *testing.T)
 
 func newModelTools(t *testing.T, gap release.ModelGap, change func(*postgres.Status)) Tools {
 	tools := newShopTools(1, func(_ int, s *postgres.Status) {
-		s.MigrationHistory.Value = migrate.History{Tool: migrate.Prisma}
+		s.MigrationHistory.Value = planner.History{Tool: planner.Prisma}
 		change(s)
 	})
 	tools.SetRecords(FakeRecords{})
 	tools.TaskRecords = &tasktest.MemoryStore{}
 	testkit.FailOnError(t, release.ModelGaps.Write(t.Context(), tools.TaskRecords, "shop00", gap))
 	tools.Configure("shop00", func(d *command.Database) {
-		d.Migrations = migrate.Folder{Tool: migrate.Prisma, Dir: "db", Repository: &FakeBranch{0}}
+		d.Migrations = planner.Folder{Tool: planner.Prisma, Dir: "db", Repository: &FakeBranch{0}}
 	})
 	return tools
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/dbbot/dbbot/commands/overview"
 	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/status/postgres"
 )
 
 // panickingReader panics on every read.
@@ -22,7 +22,7 @@ func (panickingReader) Status(context.Context, string) postgres.Status { panic("
 
 // A panic below a status reaches the bot, which handles it. A panic in another goroutine would end the process.
 func TestPanicWhileReadingStatusReachesCaller(t *testing.T) {
-	fell := func() (migrate.MigrationSet, error) { panic("a plate fell") }
+	fell := func() (planner.MigrationSet, error) { panic("a plate fell") }
 	falling := Tools{Readers: databases.Readers{ReadStatus: panickingReader{}.Status}}.Subjects().Overview
 	fallingProcess := Tools{RedisPinger: FakePinger{}, Self: panickingProcess{}}
 	fallingProcess.SetStatus(FakeStatus{})
@@ -37,7 +37,7 @@ func TestPanicWhileReadingStatusReachesCaller(t *testing.T) {
 		"in dbbot's own state": func() {
 			fallingProcess.Subjects().Overview.DatabaseStatusView(t.Context(), Ana, Orders)
 		},
-		"in a migrations folder": func() { migrations.ReadFolder(t.Context(), migrate.Folder{Dir: "/falls"}, fell) },
+		"in a migrations folder": func() { migrations.ReadFolder(t.Context(), planner.Folder{Dir: "/falls"}, fell) },
 	} {
 		if text, _ := ops.CapturePanic(call).(string); !strings.HasPrefix(text, "a plate fell\n") || !strings.Contains(text, "status_panic_test.go") {
 			t.Errorf("%s: panic = %s, want the original value and stack", name, text)

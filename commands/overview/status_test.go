@@ -11,8 +11,8 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/status/postgres"
 )
 
 func TestStatusAnswersMatchGoldenFiles(t *testing.T) {
@@ -136,7 +136,7 @@ func TestStatusEscapesAndTruncatesHostileNames(t *testing.T) {
 	s.Wraparound.Value = postgres.Wraparound{XIDAge: 2_000_000_000, FreezeBlocker: &postgres.VacuumBlocker{Kind: "slot", Name: long}}
 	s.Tables.Value.Largest = []postgres.TableEstimate{{Name: long}}
 	s.Statements = postgres.Reading[postgres.Statements]{Value: postgres.Statements{TotalTime: 1, Top: []postgres.Statement{{Query: postgres.NormalizedSQL(long)}}}}
-	s.MigrationHistory.Value = migrate.History{Rows: []migrate.HistoryRow{{Version: long, Dirty: true}}}
+	s.MigrationHistory.Value = planner.History{Rows: []planner.HistoryRow{{Version: long, Dirty: true}}}
 	s.Server.Value.Version, s.Server.Value.Provider = long, postgres.Provider(long)
 	tools := StatusTools(t)
 	tools.Targets = []ops.Target{s.Target}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/postgres/errorcause"
+	"github.com/dbbot/dbbot/ops/pg/errorcause"
 )
 
 // ErrNoErrorInMessage means that dbbot recognizes no error in somebody else's message.

@@ -11,7 +11,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
-	"github.com/dbbot/dbbot/ops/sql/script"
+	"github.com/dbbot/dbbot/ops/pg/script"
 )
 
 // ParseLine parses a line that somebody typed. It first looks for the path of a command with its arguments, in any order that

@@ -6,8 +6,8 @@ import (
 
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/postgres/errorcause"
+	"github.com/dbbot/dbbot/ops/pg/errorcause"
+	"github.com/dbbot/dbbot/ops/status/postgres"
 )
 
 // bindPastedError recognizes an error of PostgreSQL or its drivers. Its cause is explained, because an answer about the current

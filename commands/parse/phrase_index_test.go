@@ -9,7 +9,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/sql/sqltree"
+	"github.com/dbbot/dbbot/ops/pg/sqltree"
 )
 
 // newCatalogSet has all declared commands. They accept any arguments and cannot run.

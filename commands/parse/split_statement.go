@@ -6,8 +6,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/dbbot/dbbot/commands/command"
-	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // statementSplitter finds where a statement ends, and where the arguments and the reason begin.

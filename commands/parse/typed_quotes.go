@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/sql/sqltree"
+	"github.com/dbbot/dbbot/ops/pg/sqltree"
 )
 
 // Phones replace quotes with curly ones, and Slack replaces three characters with entities. PostgreSQL needs the plain

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/dbbot/dbbot/commands/migrations"
-	"github.com/dbbot/dbbot/ops/problem"
-	"github.com/dbbot/dbbot/ops/release"
+	"github.com/dbbot/dbbot/ops/migrations/release"
+	"github.com/dbbot/dbbot/ops/status/problem"
 )
 
 // readModelGaps returns the gaps by their databases. It costs no query without Prisma.

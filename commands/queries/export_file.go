@@ -10,7 +10,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/query"
+	"github.com/dbbot/dbbot/ops/rows/query"
 )
 
 // exportFile collects an export on disk until it is complete, so that nobody gets a part of it. The file has no name,

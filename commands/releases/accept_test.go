@@ -7,8 +7,8 @@ import (
 
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/release"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/release"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -46,7 +46,7 @@ func (t *team) parseCall(line string) ops.CommandCall {
 }
 
 // newTeamWithHeldRevert has a revert of 2_drop_fax that waits.
-func newTeamWithHeldRevert(t *testing.T, tool migrate.Tool) *team {
+func newTeamWithHeldRevert(t *testing.T, tool planner.Tool) *team {
 	team := newTeam(t, tool)
 	team.merge("id", "2_drop_fax", "")
 	team.expectHold(release.RevertedMigration)
@@ -58,17 +58,17 @@ func TestAcceptanceCoversOnlyWhatItsMessageShowed(t *testing.T) {
 	t.Setenv("CACHE_DIRECTORY", t.TempDir())
 
 	for name, tt := range map[string]struct {
-		tool migrate.Tool
+		tool planner.Tool
 		test func(*team)
 	}{
-		"a question for a hold and drift":    {migrate.Prisma, askAboutHoldAndDrift},
-		"the same with golang-migrate":       {migrate.GolangMigrate, askAboutHoldAndDrift},
-		"the button leaves drift":            {migrate.Goose, releaseWithoutDrift},
-		"advice about files or drift":        {migrate.Supabase, followOtherAdvice},
-		"the typed command with only a hold": {migrate.Goose, typeAcceptance},
-		"the same with Supabase":             {migrate.Supabase, typeAcceptance},
-		"an edit in front of the revert":     {migrate.Prisma, acceptEditBeforeRevert},
-		"a button of an earlier hold":        {migrate.Prisma, pressOutdatedButton},
+		"a question for a hold and drift":    {planner.Prisma, askAboutHoldAndDrift},
+		"the same with golang-migrate":       {planner.GolangMigrate, askAboutHoldAndDrift},
+		"the button leaves drift":            {planner.Goose, releaseWithoutDrift},
+		"advice about files or drift":        {planner.Supabase, followOtherAdvice},
+		"the typed command with only a hold": {planner.Goose, typeAcceptance},
+		"the same with Supabase":             {planner.Supabase, typeAcceptance},
+		"an edit in front of the revert":     {planner.Prisma, acceptEditBeforeRevert},
+		"a button of an earlier hold":        {planner.Prisma, pressOutdatedButton},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

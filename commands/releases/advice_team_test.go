@@ -18,13 +18,13 @@ import (
 	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/migrator"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/release"
+	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
+	"github.com/dbbot/dbbot/ops/migrations/runner"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
-	"github.com/dbbot/dbbot/ops/release"
-	"github.com/dbbot/dbbot/ops/review/rehearse"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
@@ -34,7 +34,7 @@ import (
 // team has a database, a repository and an application at Vercel. Its live release has run 1_carts and 2_drop_fax.
 type team struct {
 	gitHubProject
-	tool   migrate.Tool
+	tool   planner.Tool
 	url    string
 	tools  releases.Tools
 	vercel *emulator.Vercel
@@ -55,10 +55,10 @@ type teamFaults struct {
 	isDown, isRunning bool
 }
 
-func (t *teamFaults) ReadHistory(ctx context.Context, database string) (apply.Server, migrate.History, error) {
+func (t *teamFaults) ReadHistory(ctx context.Context, database string) (apply.Server, planner.History, error) {
 	server, history, err := t.Migrator.ReadHistory(ctx, database)
 	if t.isRunning {
-		history.Running = &migrate.RunningMigration{}
+		history.Running = &planner.RunningMigration{}
 	}
 	if t.isDown {
 		err = &ops.Error{Message: "orders does not answer.", Cause: ops.ErrUnavailable}
@@ -80,8 +80,8 @@ type switchedRehearser struct {
 
 func (s *switchedRehearser) CanRehearse(string) bool { return s.isOn }
 
-func newTeam(t *testing.T, tool migrate.Tool) *team {
-	m := &team{gitHubProject: newGitHubProject(t), tool: cmp.Or(tool, migrate.GolangMigrate)}
+func newTeam(t *testing.T, tool planner.Tool) *team {
+	m := &team{gitHubProject: newGitHubProject(t), tool: cmp.Or(tool, planner.GolangMigrate)}
 	m.url = newOwnedDatabase(t)
 	m.vercel = &emulator.Vercel{Token: "token", Project: "web", Domain: "shop.example.com"}
 	api := httptest.NewServer(m.vercel)
@@ -92,12 +92,12 @@ func newTeam(t *testing.T, tool migrate.Tool) *team {
 	rehearser := rehearse.New(slog.New(slog.DiscardHandler))
 	t.Cleanup(rehearser.Close)
 	rehearsal := &rehearse.Options{Alias: "orders", URL: ops.Secret(m.url)}
-	servers := map[string]migrator.Database{"orders": {URL: ops.Secret(m.url), Tool: m.tool, Rehearsal: rehearsal}}
+	servers := map[string]runner.Database{"orders": {URL: ops.Secret(m.url), Tool: m.tool, Rehearsal: rehearsal}}
 	m.rehearser = &switchedRehearser{Rehearser: FakeRehearser{IsDisabled: true}}
-	m.faults = &teamFaults{Migrator: migrator.New(servers, rehearser, nil)}
+	m.faults = &teamFaults{Migrator: runner.New(servers, rehearser, nil)}
 
 	databases := map[string]command.Database{"orders": {
-		Migrations:   migrate.Folder{Tool: m.tool, Dir: "prisma/migrations", Repository: m.repository},
+		Migrations:   planner.Folder{Tool: m.tool, Dir: "prisma/migrations", Repository: m.repository},
 		ReleaseGates: []string{"web"},
 	}}
 	apps, records := []command.App{m.app}, &tasktest.MemoryStore{}
@@ -142,10 +142,10 @@ func (t *team) writeCode(columns string) {
 // commit takes pairs of a migration and its SQL. Without SQL, it removes the file.
 func (t *team) commit(pairs ...string) string {
 	folder := Project{Dir: filepath.Join(t.dir, "prisma/migrations")}
-	suffix := map[migrate.Tool]string{
-		migrate.GolangMigrate: ".up.sql", migrate.Supabase: ".sql", migrate.Prisma: "/migration.sql",
-		migrate.Goose:  ".sql",
-		migrate.Dbmate: ".sql",
+	suffix := map[planner.Tool]string{
+		planner.GolangMigrate: ".up.sql", planner.Supabase: ".sql", planner.Prisma: "/migration.sql",
+		planner.Goose:  ".sql",
+		planner.Dbmate: ".sql",
 	}[t.tool]
 
 	for i := 0; i < len(pairs); i += 2 {

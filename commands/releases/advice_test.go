@@ -13,8 +13,8 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/release"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/release"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -22,7 +22,7 @@ import (
 // adviceCase causes a hold, and does what dbbot prints about it.
 type adviceCase struct {
 	hold          release.Hold
-	tool          migrate.Tool // default: golang-migrate
+	tool          planner.Tool // default: golang-migrate
 	advice        string
 	cause, follow func(*team)
 }
@@ -71,12 +71,12 @@ var adviceCases = []adviceCase{
 		cause: mergeCity, follow: func(t *team) { t.press(answer.AskAgain) },
 	},
 	{
-		hold: release.ToolMigration, tool: migrate.Goose, advice: "rewrite it in plain SQL",
+		hold: release.ToolMigration, tool: planner.Goose, advice: "rewrite it in plain SQL",
 		cause:  func(t *team) { t.merge("city", "3_city", "-- +goose ENVSUB ON\nALTER TABLE carts ADD ${C} text;") },
 		follow: mergeAndMigrate("city", "3_city", addCity),
 	},
 	{
-		hold: release.RevertedMigration, tool: migrate.Goose, advice: "2_drop_fax has already run",
+		hold: release.RevertedMigration, tool: planner.Goose, advice: "2_drop_fax has already run",
 		cause:  func(t *team) { t.merge("id", "2_drop_fax", "") },
 		follow: func(t *team) { t.press("Accept and release") },
 	},
@@ -86,7 +86,7 @@ var adviceCases = []adviceCase{
 		follow: mergeAndMigrate("city", "2_city", "", "3_city", addCity),
 	},
 	{
-		hold: release.MissingFolder, tool: migrate.Prisma, advice: "set migrations.dir",
+		hold: release.MissingFolder, tool: planner.Prisma, advice: "set migrations.dir",
 		cause: moveFolder, follow: configureMovedFolder,
 	},
 	{
@@ -99,7 +99,7 @@ var adviceCases = []adviceCase{
 		follow: configureMovedFolder,
 	},
 	{
-		hold: release.MissingFolder, tool: migrate.Supabase, advice: "restore the folder",
+		hold: release.MissingFolder, tool: planner.Supabase, advice: "restore the folder",
 		cause: func(t *team) {
 			t.writeCode("id")
 			t.merge("id", "1_carts", "", "2_drop_fax", "")
@@ -156,7 +156,7 @@ var adviceCases = []adviceCase{
 		follow: mergeAndMigrate("city", "3_note", addNote, "3_city", "", "4_city", addCity),
 	},
 	{
-		hold: release.ReusedVersion, tool: migrate.Supabase, advice: "under its old name",
+		hold: release.ReusedVersion, tool: planner.Supabase, advice: "under its old name",
 		cause:  func(t *team) { t.merge("city", "2_drop_fax", "", "3_drop_fax", dropFax, "2_city", addCity) },
 		follow: mergeAndMigrate("city", "2_drop_fax", dropFax, "3_drop_fax", "", "2_city", "", "3_city", addCity),
 	},
@@ -169,7 +169,7 @@ var adviceCases = []adviceCase{
 		follow: mergeAndMigrate("city", "3_note", addNote),
 	},
 	{
-		hold: release.RepeatedMigration, tool: migrate.Prisma, advice: "mark it as applied",
+		hold: release.RepeatedMigration, tool: planner.Prisma, advice: "mark it as applied",
 		cause: func(t *team) {
 			t.merge("id", "1_carts", "", "2_drop_fax", "", "3_all", "CREATE TABLE carts (id int);")
 		},
@@ -190,7 +190,7 @@ var adviceCases = []adviceCase{
 		cause: restoreOnlyFile, follow: mergeAndMigrate("fax", "3_fax", "ALTER TABLE carts ADD fax text;"),
 	},
 	{
-		hold: release.RevertedMigration, tool: migrate.Prisma, advice: "bring the newer code back",
+		hold: release.RevertedMigration, tool: planner.Prisma, advice: "bring the newer code back",
 		cause: restoreOnlyFile,
 		follow: func(t *team) {
 			t.runGit("rm", "app.sql") // the newer code had no such file
@@ -199,7 +199,7 @@ var adviceCases = []adviceCase{
 	},
 	{
 		hold:   release.RevertedMigration,
-		tool:   migrate.Supabase,
+		tool:   planner.Supabase,
 		advice: "2_drop_fax is back, but the code may",
 		cause: func(t *team) {
 			restoreOnlyFile(t)
@@ -208,7 +208,7 @@ var adviceCases = []adviceCase{
 		follow: func(t *team) { t.press("Accept and release") },
 	},
 	{
-		hold: release.MissingMigration, tool: migrate.Prisma, advice: "Create the migration",
+		hold: release.MissingMigration, tool: planner.Prisma, advice: "Create the migration",
 		cause: func(t *team) {
 			t.writeModels("city String?")
 			t.merge("city")
@@ -290,7 +290,7 @@ var adviceCases = []adviceCase{
 	},
 }
 
-type shallowRepository struct{ migrate.Repository }
+type shallowRepository struct{ planner.Repository }
 
 func (shallowRepository) HasRecentAncestor(context.Context, string, string) (bool, error) {
 	return false, &ops.Error{Message: "The host sends no history."}
@@ -324,7 +324,7 @@ func TestAdviceOfEachHoldLeadsToWorkingRelease(t *testing.T) {
 }
 
 func TestEachHoldHasAdviceCase(t *testing.T) {
-	source, err := os.ReadFile(filepath.Join("..", "..", "ops", "release", "decide.go"))
+	source, err := os.ReadFile(filepath.Join("..", "..", "ops", "migrations", "release", "decide.go"))
 	testkit.FailOnError(t, err)
 
 	holds := regexp.MustCompile(`Hold = "(\w+)"`).FindAllStringSubmatch(string(source), -1)
@@ -341,7 +341,7 @@ func TestEachHoldHasAdviceCase(t *testing.T) {
 func TestRollbackCardKnowsDropThatBranchHasReverted(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Setenv("CACHE_DIRECTORY", t.TempDir())
-	team := newTeam(t, migrate.GolangMigrate)
+	team := newTeam(t, planner.GolangMigrate)
 	mergeAndMigrate("1", "3_drop_id", "ALTER TABLE carts DROP id;")(team)
 	team.expectWorkingRelease()
 	team.commit("3_drop_id", "")
@@ -354,7 +354,7 @@ func TestRollbackCardKnowsDropThatBranchHasReverted(t *testing.T) {
 func TestDeferralAfterSecondMergeReleasesFirstCommit(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Setenv("CACHE_DIRECTORY", t.TempDir())
-	team := newTeam(t, migrate.GolangMigrate)
+	team := newTeam(t, planner.GolangMigrate)
 	team.merge("1", "3_drop_id", "ALTER TABLE carts DROP id;")
 	team.merge("city", "4_city", addCity)
 	expectRefusal := func(line, want string) {
@@ -381,7 +381,7 @@ func TestDeferralAfterSecondMergeReleasesFirstCommit(t *testing.T) {
 func TestRestoredFileIsNoHotfixDuringOutage(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Setenv("CACHE_DIRECTORY", t.TempDir())
-	team := newTeam(t, migrate.GolangMigrate)
+	team := newTeam(t, planner.GolangMigrate)
 	team.faults.isDown = true
 	restoreOnlyFile(team)
 

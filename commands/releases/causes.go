@@ -11,14 +11,14 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/watched"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/release"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/breaking"
+	"github.com/dbbot/dbbot/ops/migrations/watched"
 	"github.com/dbbot/dbbot/ops/platform/sentry"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
-	"github.com/dbbot/dbbot/ops/release"
-	"github.com/dbbot/dbbot/ops/review/lint/breaking"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 type CustomerError struct {
@@ -260,7 +260,7 @@ func (s SchemaHistory) DescribeMigrationBehindError(message string) answer.Text 
 // IsErrorExplainedByRequest reports whether a request has run or undone the migration that explains an error.
 func (s SchemaHistory) IsErrorExplainedByRequest(message string, id approval.RequestID) bool {
 	migration, _, isKnown := s.findMigrationBehindError(message)
-	return isKnown && slices.ContainsFunc(s.migrations.RecordedSteps, func(step migrate.RecordedStep) bool {
+	return isKnown && slices.ContainsFunc(s.migrations.RecordedSteps, func(step planner.RecordedStep) bool {
 		return step.Name == migration && step.Request == int64(id)
 	})
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // DeployPromoteCommand gives visitors a waiting deployment. After a rollback it also lets new pushes go live again.
@@ -200,7 +200,7 @@ func (t Tools) deploymentChangePlanView(ctx context.Context, kind vercel.ChangeK
 	if pending := r.Schema.migrations.Status.Pending; r.isNewerThanLive(to) && len(pending) > 0 {
 		view.AddWithSeverity(&answer.Section{
 			ID: "pending_migrations", Title: "Pending migrations", Severity: ops.Warning,
-			Summary: answer.LiteralNames(migrate.Names(pending)),
+			Summary: answer.LiteralNames(planner.Names(pending)),
 			Lines:   answer.NonEmptyLines("If this code needs them, run them first."),
 		})
 	}

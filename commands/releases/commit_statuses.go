@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/git"
-	"github.com/dbbot/dbbot/ops/release"
+	"github.com/dbbot/dbbot/ops/migrations/git"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/release"
 )
 
 // maxWaitingCommits limits the calls of GitHub. Older commits keep their status.
@@ -47,7 +47,7 @@ func (c *CommitStatuses) Update(ctx context.Context) error {
 		return err
 	}
 	branch, branchErr := gate.ReadBranch(ctx)
-	if branchErr != nil && !migrate.IsFolderMissing(branchErr) {
+	if branchErr != nil && !planner.IsFolderMissing(branchErr) {
 		return branchErr
 	}
 	if head := branch.Commit.ID; head != c.head {
@@ -180,7 +180,7 @@ func (c *CommitStatuses) setReleased(ctx context.Context, commit string) {
 	c.older = nil
 
 	folder := c.Tools.Databases[c.Target.Database].Migrations
-	if folder.Tool != migrate.Prisma {
+	if folder.Tool != planner.Prisma {
 		return
 	}
 	if _, err := c.Repository.ReadModels(ctx, folder.Dir, commit); err == nil || errors.Is(err, ops.ErrUnavailable) {

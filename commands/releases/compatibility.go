@@ -10,11 +10,11 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/watched"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/release/oldercode"
+	"github.com/dbbot/dbbot/ops/migrations/watched"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
-	"github.com/dbbot/dbbot/ops/release/oldercode"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // SchemaHistory lists the migrations that ran on an application's database, in the order in which they ran.
@@ -39,7 +39,7 @@ type SchemaHistory struct {
 // appliedFile is a migration file that ran, up or down.
 type appliedFile struct {
 	Name    string
-	File    *migrate.File // nil if the folder does not contain the file
+	File    *planner.File // nil if the folder does not contain the file
 	EndedAt time.Time     // zero if unknown
 	isDown  bool
 }
@@ -74,7 +74,7 @@ func (t Tools) ReadSchemaHistory(ctx context.Context, target ops.Target) (s Sche
 		}
 	}
 	s.undoable = t.readUndoableRequests(ctx, s)
-	files := ops.IndexBy(s.migrations.Set.Migrations, func(m migrate.Migration) string { return m.Name })
+	files := ops.IndexBy(s.migrations.Set.Migrations, func(m planner.Migration) string { return m.Name })
 	if s.migrations.Set.Tool.Definition().StoresTimes {
 		for _, row := range s.migrations.HistoryRows {
 			if row.Finished != nil && row.RolledBack == nil {
@@ -88,7 +88,7 @@ func (t Tools) ReadSchemaHistory(ctx context.Context, target ops.Target) (s Sche
 				endedAt[step.Name] = step.At.Add(step.Took)
 			}
 		}
-		s.Applied = ops.Map(s.migrations.Status.Applied, func(m migrate.Migration) appliedFile {
+		s.Applied = ops.Map(s.migrations.Status.Applied, func(m planner.Migration) appliedFile {
 			return appliedFile{Name: m.Name, File: m.Up, EndedAt: endedAt[m.Name]}
 		})
 	}
@@ -153,7 +153,7 @@ func (s SchemaHistory) addLaterFiles(later *laterMigrations, files []appliedFile
 	later.Names = ops.Map(files, func(f appliedFile) string { return f.Name })
 
 	earlier := s.migrations.Set.Migrations
-	isLater := func(m migrate.Migration) bool { return slices.Contains(later.Names, m.Name) }
+	isLater := func(m planner.Migration) bool { return slices.Contains(later.Names, m.Name) }
 	if i := slices.IndexFunc(earlier, isLater); i >= 0 {
 		earlier = earlier[:i]
 	}
@@ -173,7 +173,7 @@ func (s SchemaHistory) migrationsUnknownTo(d vercel.Deployment) (later laterMigr
 	if later.fault != nil {
 		return later
 	}
-	inCommit, inDatabase := migrate.Names(files.Set.Migrations), migrate.Names(s.migrations.Status.Applied)
+	inCommit, inDatabase := planner.Names(files.Set.Migrations), planner.Names(s.migrations.Status.Applied)
 	s.addLaterFiles(&later, ops.Filter(s.Applied, func(f appliedFile) bool {
 		wasReverted := f.isDown && !slices.Contains(inDatabase, f.Name)
 		return slices.Contains(inCommit, f.Name) == wasReverted

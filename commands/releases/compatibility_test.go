@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 )
 
 // golang-migrate stores no times. The time of a migration that dbbot ran also limits the times of its neighbours.
@@ -13,7 +13,7 @@ func TestUnknownMigrationTimesAreBoundedByNeighbours(t *testing.T) {
 	t.Parallel()
 	noon := time.Date(2026, 11, 22, 12, 0, 0, 0, time.UTC)
 	ran := func(name, sql string, hours int) appliedFile {
-		r := appliedFile{Name: name, File: &migrate.File{SQL: []byte(sql)}}
+		r := appliedFile{Name: name, File: &planner.File{SQL: []byte(sql)}}
 		if hours != 0 {
 			r.EndedAt = noon.Add(time.Duration(hours) * time.Hour)
 		}

@@ -9,9 +9,9 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/release"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/release"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/tasktest"
 )
@@ -57,7 +57,7 @@ func TestSleepingDatabaseIsReadOnceForDeferralAndOnceForItsRelease(t *testing.T)
 			t.Errorf("want the offer to defer in:\n%s", text)
 		}
 
-		r.History.Accepted = []migrate.AcceptedDifference{{Name: drop.Name, Sum: drop.Up.Sum}}
+		r.History.Accepted = []planner.AcceptedDifference{{Name: drop.Name, Sum: drop.Up.Sum}}
 		tools.Requests = succeededDeferral{}
 		if checkTwice().WaitReason == "" {
 			t.Error("the drop does not wait for the release")

@@ -11,9 +11,9 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/platform/sentry"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // TestPromotePlanListsKnownErrorsOfRelease checks that the plan lists the errors of that release, and is not "OK" if the release needs

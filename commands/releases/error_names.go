@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/dbbot/dbbot/ops/review/lint/breaking"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/breaking"
 )
 
 // explainsError reports whether an error's text names the changed object: a column with its table, or any name in

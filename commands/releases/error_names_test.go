@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dbbot/dbbot/ops/review/lint/breaking"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/breaking"
 )
 
 func TestChangeMatchesOnlyErrorsAboutItsObject(t *testing.T) {

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/commands/releases"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/release"
+	"github.com/dbbot/dbbot/ops/migrations/release"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 func TestRequestedPromotionLeavesAHoldAProblem(t *testing.T) {

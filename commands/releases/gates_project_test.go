@@ -13,10 +13,10 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/releases"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/git"
+	"github.com/dbbot/dbbot/ops/migrations/git"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/release"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
-	"github.com/dbbot/dbbot/ops/release"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
 	"github.com/dbbot/dbbot/ops/testkit/tasktest"
@@ -78,10 +78,10 @@ func newGatedProject(t *testing.T, s situation) *gatedProject {
 
 	migrator := &FakeMigrator{History: s.history, HistoryErr: s.readErr}
 	if s.history.Rows == nil {
-		migrator.History.Rows = []migrate.HistoryRow{{Version: "20"}}
+		migrator.History.Rows = []planner.HistoryRow{{Version: "20"}}
 	}
 	databases := map[string]command.Database{
-		"orders": {Migrations: migrate.Folder{Tool: migrate.GolangMigrate, Dir: "db", Repository: p.repository}},
+		"orders": {Migrations: planner.Folder{Tool: planner.GolangMigrate, Dir: "db", Repository: p.repository}},
 	}
 	p.migrations = migrations.Tools{
 		Databases: databases, Migrator: migrator, Requests: taxRequest{state: s.request},

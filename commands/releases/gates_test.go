@@ -13,16 +13,16 @@ import (
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/release"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/release"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // situation is a commit after a release that has 10_carts, 20_tags and an ignored file. Both migrations have run.
 type situation struct {
 	file, sql string // what the commit writes
-	history   migrate.History
+	history   planner.History
 	request   approval.State // for 30_tax
 	readErr   error
 
@@ -35,13 +35,13 @@ const (
 	taxSQL  = "ALTER TABLE carts ADD tax int;"
 )
 
-func acceptName(name string) migrate.History {
-	return migrate.History{Accepted: []migrate.AcceptedDifference{{Name: name}}}
+func acceptName(name string) planner.History {
+	return planner.History{Accepted: []planner.AcceptedDifference{{Name: name}}}
 }
 
 var situations = map[string]situation{
 	"only code":    {file: "../app.js"},
-	"applied":      {file: taxFile, sql: taxSQL, history: migrate.History{Rows: []migrate.HistoryRow{{Version: "30"}}}},
+	"applied":      {file: taxFile, sql: taxSQL, history: planner.History{Rows: []planner.HistoryRow{{Version: "30"}}}},
 	"deferred":     {file: taxFile, sql: "DROP TABLE tags;", history: acceptName("30_tax")},
 	"new comments": {file: "10_carts.up.sql", sql: "-- Carts\nCREATE TABLE carts (\n);"},
 	"accepted":     {file: "tax.sql", sql: taxSQL, history: acceptName("tax.sql")},
@@ -59,11 +59,11 @@ var situations = map[string]situation{
 		want: release.PendingMigration, next: release.RequestOrRevert,
 	},
 	"running": {
-		file: taxFile, sql: taxSQL, history: migrate.History{Running: &migrate.RunningMigration{}},
+		file: taxFile, sql: taxSQL, history: planner.History{Running: &planner.RunningMigration{}},
 		want: release.RunningMigration, next: release.Wait,
 	},
 	"failed and reverted": {
-		file: "../app.js", history: migrate.History{Rows: []migrate.HistoryRow{{Version: "30", Dirty: true}}},
+		file: "../app.js", history: planner.History{Rows: []planner.HistoryRow{{Version: "30", Dirty: true}}},
 		want: release.FailedMigration, next: release.Repair,
 	},
 	"hotfix in an outage": {file: "../app.js", readErr: ops.ErrUnavailable},

@@ -10,11 +10,11 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/release"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
-	"github.com/dbbot/dbbot/ops/problem"
-	"github.com/dbbot/dbbot/ops/release"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/status/problem"
 )
 
 // DescribeHeldReleases takes a queue with at least one commit.
@@ -38,7 +38,7 @@ func formatWaitingCount(count int, noun string) string {
 }
 
 func nameCommit(commit release.WaitingCommit) string {
-	name := cmp.Or(migrate.Commit{ID: commit.ID}.ShortID(), commit.Build)
+	name := cmp.Or(planner.Commit{ID: commit.ID}.ShortID(), commit.Build)
 	if commit.Subject == "" {
 		return name
 	}

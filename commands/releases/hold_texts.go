@@ -7,8 +7,8 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/release"
+	"github.com/dbbot/dbbot/ops/migrations/release"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // publicReasons say no more than the files of the repository show.

@@ -5,32 +5,32 @@ import (
 
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/release"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/release"
 )
 
 func TestLiveReleaseLacksOnlyItsOwnMigrations(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
-		row       migrate.HistoryRow
+		row       planner.HistoryRow
 		isRunning bool
 		want      int
 	}{
-		"its migration is pending": {row: migrate.HistoryRow{Version: "1"}, want: 1},
-		"its migration has failed": {row: migrate.HistoryRow{Version: "2", Dirty: true}, want: 1},
-		"its migration has run":    {row: migrate.HistoryRow{Version: "2"}},
-		"a later one has run":      {row: migrate.HistoryRow{Version: "3"}},
-		"a later one runs":         {row: migrate.HistoryRow{Version: "3", Dirty: true}, isRunning: true},
-		"a later one has failed":   {row: migrate.HistoryRow{Version: "3", Dirty: true}},
+		"its migration is pending": {row: planner.HistoryRow{Version: "1"}, want: 1},
+		"its migration has failed": {row: planner.HistoryRow{Version: "2", Dirty: true}, want: 1},
+		"its migration has run":    {row: planner.HistoryRow{Version: "2"}},
+		"a later one has run":      {row: planner.HistoryRow{Version: "3"}},
+		"a later one runs":         {row: planner.HistoryRow{Version: "3", Dirty: true}, isRunning: true},
+		"a later one has failed":   {row: planner.HistoryRow{Version: "3", Dirty: true}},
 	} {
 		r, end := NewReleaseFixture(t)
 		r.Apps, r.Branch = []command.App{r.App}, FakeBranch{1, 2}
 		r.Vercel.IgnoreChecks()
 		r.StartBuild(1)
 		r.FinishBuild(1)
-		r.History.Rows = []migrate.HistoryRow{tt.row}
+		r.History.Rows = []planner.HistoryRow{tt.row}
 		if tt.isRunning {
-			r.History.Running = &migrate.RunningMigration{}
+			r.History.Running = &planner.RunningMigration{}
 		}
 
 		got, err := newTools(r.Project).FindUnmigratedReleases(t.Context(), Orders)

@@ -12,9 +12,9 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/release"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/release"
+	"github.com/dbbot/dbbot/ops/rules/audit"
 )
 
 // ModelNotice is news about the models on the branch of a database. Each part may be zero.
@@ -89,7 +89,7 @@ const releasedOutcome = "released"
 
 // areModelsReleased reports whether each gate has already released all that the models of the branch lack. It is false
 // if that is unknown, and the gate's own task reports why.
-func (t Tools) areModelsReleased(ctx context.Context, target ops.Target, set migrate.MigrationSet) bool {
+func (t Tools) areModelsReleased(ctx context.Context, target ops.Target, set planner.MigrationSet) bool {
 	commits, err := t.listReleasedCommits(ctx, target)
 	if err != nil || len(commits) == 0 || slices.Contains(commits, "") {
 		return false
@@ -134,7 +134,7 @@ func (t Tools) readModelRecord(ctx context.Context, target ops.Target) (audit.En
 
 // checkModelsOfBranch does not wait for pending migrations, because the code may be live without them.
 func (t Tools) checkModelsOfBranch(
-	ctx context.Context, target ops.Target, set migrate.MigrationSet, base string,
+	ctx context.Context, target ops.Target, set planner.MigrationSet, base string,
 ) release.Reading {
 	change, err := t.Migrations.ReadModelChange(ctx, target, set, base)
 	if err != nil || !change.AddsColumns() {
@@ -159,7 +159,7 @@ func (t Tools) checkModelsOfBranch(
 }
 
 func (t Tools) modelProblemView(
-	target ops.Target, head migrate.Commit, check migrations.ModelCheck, isReleased bool,
+	target ops.Target, head planner.Commit, check migrations.ModelCheck, isReleased bool,
 ) answer.View {
 	name, problem := answer.ShortName(target.Database), answer.PlainText(check.DescribeProblem())
 	if len(check.Missing) == 0 {

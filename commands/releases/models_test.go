@@ -15,14 +15,14 @@ import (
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/migrate/git"
-	"github.com/dbbot/dbbot/ops/migrator"
-	"github.com/dbbot/dbbot/ops/release"
-	"github.com/dbbot/dbbot/ops/review/rehearse"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/git"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/release"
+	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
+	"github.com/dbbot/dbbot/ops/migrations/runner"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/audit"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
@@ -58,12 +58,12 @@ func newPrismaProject(t *testing.T) *prismaProject {
 	url := ops.Secret(ownerURL + "&schema=Shop")
 	rehearser := rehearse.New(slog.New(slog.DiscardHandler))
 	t.Cleanup(rehearser.Close)
-	rehearsal := &rehearse.Options{Alias: "orders", URL: url, Tool: migrate.Prisma}
-	database := migrator.Database{URL: url, Tool: migrate.Prisma, Rehearsal: rehearsal}
-	service := migrator.New(map[string]migrator.Database{"orders": database}, rehearser,
+	rehearsal := &rehearse.Options{Alias: "orders", URL: url, Tool: planner.Prisma}
+	database := runner.Database{URL: url, Tool: planner.Prisma, Rehearsal: rehearsal}
+	service := runner.New(map[string]runner.Database{"orders": database}, rehearser,
 		nil)
 	databases := map[string]command.Database{
-		"orders": {Migrations: migrate.Folder{Tool: migrate.Prisma, Dir: "prisma/migrations", Repository: p.repository}},
+		"orders": {Migrations: planner.Folder{Tool: planner.Prisma, Dir: "prisma/migrations", Repository: p.repository}},
 	}
 	p.migrations = migrations.Tools{
 		Databases: databases, Migrator: service, Rehearsals: service,
@@ -109,7 +109,7 @@ func (p *prismaProject) migrateUp() {
 	p.runCount++
 	request := approval.Request{ID: approval.RequestID(p.runCount), RequestedAt: time.Now()}
 	identity := approval.DatabaseIdentity{System: server.System, Database: server.Database}
-	_, err = tools.Migrator.RunSteps(ctx, migrator.Run{
+	_, err = tools.Migrator.RunSteps(ctx, runner.Run{
 		Database: "orders",
 		Request:  request,
 		Identity: identity,
@@ -271,7 +271,7 @@ func TestOnlyCallWithRiskChangeAcceptsMissingModels(t *testing.T) {
 	values := command.Values{Targets: []ops.Target{Orders}}
 	call, err := accept.Bind(values)
 	testkit.FailOnError(t, err)
-	if _, err := call.Change.Plan(t.Context()); !errors.Is(err, migrate.ErrNothingToAccept) {
+	if _, err := call.Change.Plan(t.Context()); !errors.Is(err, planner.ErrNothingToAccept) {
 		t.Errorf("without the flag: got %v, want nothing to accept", err)
 	}
 

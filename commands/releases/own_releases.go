@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/command"
-	"github.com/dbbot/dbbot/ops/task"
+	"github.com/dbbot/dbbot/ops/rules/task"
 )
 
 // ownReleases has a record for each deployment that dbbot itself, and not a person, has let go live.

@@ -10,12 +10,12 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/postgres/errorcause"
-	"github.com/dbbot/dbbot/ops/review/lint/schema"
-	"github.com/dbbot/dbbot/ops/sql/effects"
-	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/pg/effects"
+	"github.com/dbbot/dbbot/ops/pg/errorcause"
+	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // This file connects errors with recent migrations, and offers to undo those.
@@ -23,8 +23,8 @@ import (
 // readUndoableRequests returns, by the names of the migrations, the requests that ran them and that can be undone.
 // It returns nothing if the requests cannot be read, because a message is useful without the button.
 func (t Tools) readUndoableRequests(ctx context.Context, s SchemaHistory) map[string]approval.Request {
-	since := time.Now().Add(-tablerows.UndoTTL)
-	isRecent := func(step migrate.RecordedStep) bool { return step.At.After(since) }
+	since := time.Now().Add(-edit.UndoTTL)
+	isRecent := func(step planner.RecordedStep) bool { return step.At.After(since) }
 	steps := ops.Filter(s.migrations.RecordedSteps, isRecent)
 	if len(steps) == 0 || t.Requests == nil {
 		return nil
@@ -95,7 +95,7 @@ func (s SchemaHistory) FindSuspectedMigration(
 		return isNamedInError(e, pasted.Names) || (hasMissingObject && setsSearchPath(e))
 	}
 
-	applied := migrate.Names(s.migrations.Status.Applied)
+	applied := planner.Names(s.migrations.Status.Applied)
 	for _, file := range slices.Backward(s.Applied) {
 		isRecent := time.Since(file.EndedAt) < maxAgeOfSuspect
 		if !isRecent || file.isDown || file.File == nil || !slices.Contains(applied, file.Name) {

@@ -11,10 +11,10 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/catalog"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/postgres/errorcause"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/pg/catalog"
+	"github.com/dbbot/dbbot/ops/pg/errorcause"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -72,7 +72,7 @@ const changesOfManyKindsSQL = `CREATE TABLE gifts (id int);
 func TestPastedErrorNamesRecentMigrationThatChangedItsObject(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Setenv("CACHE_DIRECTORY", t.TempDir())
-	team := newTeam(t, migrate.Prisma)
+	team := newTeam(t, planner.Prisma)
 	clustertest.Exec(t, team.url, objectsWithoutFileSQL, countingTriggerSQL, "CREATE TABLE shops (city text)",
 		"UPDATE _prisma_migrations SET finished_at = now() - interval '2 days'")
 	mergeAndMigrate("id", "3_change", changesOfManyKindsSQL)(team)

@@ -6,18 +6,18 @@ import (
 
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/migrations"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/release"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/release"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 // recordVersion3 has the statements with which each tool records a migration without a checksum.
-var recordVersion3 = map[migrate.Tool]string{
-	migrate.Goose:         "INSERT INTO goose_db_version (version_id, is_applied) VALUES (3, true)",
-	migrate.Dbmate:        "INSERT INTO schema_migrations VALUES ('3')",
-	migrate.GolangMigrate: "UPDATE schema_migrations SET version = 3",
-	migrate.Supabase:      "INSERT INTO supabase_migrations.schema_migrations (version) VALUES ('3')",
+var recordVersion3 = map[planner.Tool]string{
+	planner.Goose:         "INSERT INTO goose_db_version (version_id, is_applied) VALUES (3, true)",
+	planner.Dbmate:        "INSERT INTO schema_migrations VALUES ('3')",
+	planner.GolangMigrate: "UPDATE schema_migrations SET version = 3",
+	planner.Supabase:      "INSERT INTO supabase_migrations.schema_migrations (version) VALUES ('3')",
 }
 
 // runWithTool applies SQL as version 3, without dbbot.
@@ -56,7 +56,7 @@ var seenFileCases = map[string]adviceCase{
 		follow: mergeAndMigrate("city", "3_note", addNote, "3_city", "", "4_city", addCity),
 	},
 	"number of an unmerged branch": {
-		tool:   migrate.Goose,
+		tool:   planner.Goose,
 		hold:   release.ReusedVersion,
 		advice: "a higher number than all that have run",
 		cause: func(t *team) {
@@ -67,7 +67,7 @@ var seenFileCases = map[string]adviceCase{
 		follow: mergeAndMigrate("city", "3_city", "", "4_city", addCity),
 	},
 	"run before its merge": {
-		tool:   migrate.Dbmate,
+		tool:   planner.Dbmate,
 		hold:   release.ReusedVersion,
 		advice: "If this same file has already run",
 		cause: func(t *team) {
@@ -87,14 +87,14 @@ var seenFileCases = map[string]adviceCase{
 		follow: func(t *team) { t.press("Mark as applied") },
 	},
 	"comment": {
-		tool: migrate.Supabase,
+		tool: planner.Supabase,
 		cause: func(t *team) {
 			releaseNoteOfTool(t)
 			t.merge("note", "3_note", "-- For gifts.\n"+addNote)
 		},
 	},
 	"hold from before the first sighting": {
-		tool:   migrate.GolangMigrate,
+		tool:   planner.GolangMigrate,
 		hold:   release.ReusedVersion,
 		advice: "3_note has already run under the same number",
 		cause: func(t *team) {
@@ -116,11 +116,11 @@ var seenFileCases = map[string]adviceCase{
 	},
 }
 
-var removeVersion3 = map[migrate.Tool]string{
-	migrate.Goose:         "DELETE FROM goose_db_version WHERE version_id = 3",
-	migrate.Dbmate:        "DELETE FROM schema_migrations WHERE version = '3'",
-	migrate.GolangMigrate: "UPDATE schema_migrations SET version = 2",
-	migrate.Supabase:      "DELETE FROM supabase_migrations.schema_migrations WHERE version = '3'",
+var removeVersion3 = map[planner.Tool]string{
+	planner.Goose:         "DELETE FROM goose_db_version WHERE version_id = 3",
+	planner.Dbmate:        "DELETE FROM schema_migrations WHERE version = '3'",
+	planner.GolangMigrate: "UPDATE schema_migrations SET version = 2",
+	planner.Supabase:      "DELETE FROM supabase_migrations.schema_migrations WHERE version = '3'",
 }
 
 func TestGateJudgesFilesThatOnlyTheToolHasRun(t *testing.T) {

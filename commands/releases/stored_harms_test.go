@@ -8,14 +8,14 @@ import (
 
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/release/harmstore"
-	"github.com/dbbot/dbbot/ops/release/oldercode"
-	"github.com/dbbot/dbbot/ops/review"
-	"github.com/dbbot/dbbot/ops/review/compare"
-	"github.com/dbbot/dbbot/ops/review/lint"
-	"github.com/dbbot/dbbot/ops/review/rehearse"
-	"github.com/dbbot/dbbot/ops/task"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/release/harmstore"
+	"github.com/dbbot/dbbot/ops/migrations/release/oldercode"
+	"github.com/dbbot/dbbot/ops/migrations/review"
+	"github.com/dbbot/dbbot/ops/migrations/review/compare"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint"
+	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
+	"github.com/dbbot/dbbot/ops/rules/task"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/tasktest"
@@ -29,7 +29,7 @@ const (
 )
 
 func newRehearsingTeam(t *testing.T) *team {
-	team := newTeam(t, migrate.GolangMigrate)
+	team := newTeam(t, planner.GolangMigrate)
 	team.rehearser.isOn = true
 	clustertest.Exec(t, team.url, objectsWithoutFileSQL)
 	return team
@@ -105,7 +105,7 @@ func TestOpenRequestWithoutRecordStaysValidAndGetsOne(t *testing.T) {
 func TestUnreadableRecordIsNoEvidence(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Setenv("CACHE_DIRECTORY", t.TempDir())
-	team := newTeam(t, migrate.GolangMigrate)
+	team := newTeam(t, planner.GolangMigrate)
 	mergeAndMigrate("id", "3_city", addCity)(team)
 	team.expectWorkingRelease()
 	damaged := task.Kind[int]{Name: oldercode.Records.Name, Version: oldercode.Records.Version}
@@ -123,7 +123,7 @@ func TestUnreadableRecordIsNoEvidence(t *testing.T) {
 
 func TestReviewThatWarnsOfDefaultOrDoubtsItKeepsRevertWaiting(t *testing.T) {
 	sql := []byte("ALTER TABLE carts ALTER state DROP DEFAULT")
-	migration := migrate.Migration{Name: "3_change", Up: &migrate.File{SQL: sql, Sum: "sum"}}
+	migration := planner.Migration{Name: "3_change", Up: &planner.File{SQL: sql, Sum: "sum"}}
 	warning := lint.Finding{
 		Rule:            lint.DefaultRule,
 		Level:           lint.Warning,
@@ -147,7 +147,7 @@ func TestReviewThatWarnsOfDefaultOrDoubtsItKeepsRevertWaiting(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var result review.Result
-			result.TracedSteps = lint.ParseSteps([]migrate.Step{{Migration: migration}})
+			result.TracedSteps = lint.ParseSteps([]planner.Step{{Migration: migration}})
 			result.Rehearsal.Comparison = &compare.Report{}
 			result.Rehearsal.Steps = make([]rehearse.Step, 1)
 			result.ReplaceFindings(tt.findings)

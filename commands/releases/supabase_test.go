@@ -3,8 +3,8 @@ package releases_test
 import (
 	"testing"
 
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/release"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/release"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -12,7 +12,7 @@ import (
 func TestFileThatRanThroughSupabaseAPIMayGainComments(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Setenv("CACHE_DIRECTORY", t.TempDir())
-	team := newTeam(t, migrate.Supabase)
+	team := newTeam(t, planner.Supabase)
 	clustertest.Exec(t, team.url, addCity, `INSERT INTO supabase_migrations.schema_migrations
 		(version, name, statements) VALUES ('3', 'city', ARRAY['`+addCity+`'])`)
 

@@ -8,9 +8,9 @@ import (
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/release"
-	"github.com/dbbot/dbbot/ops/task"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/release"
+	"github.com/dbbot/dbbot/ops/rules/task"
 )
 
 type Tools struct {
@@ -30,6 +30,6 @@ type MigrationReader interface {
 	ReadFilesOfCommit(ctx context.Context, target ops.Target, commit string) migrations.FolderReading
 	NewReleaseReader(target ops.Target) *release.Reader
 	ReadModelChange(
-		ctx context.Context, target ops.Target, set migrate.MigrationSet, base string,
+		ctx context.Context, target ops.Target, set planner.MigrationSet, base string,
 	) (migrations.ModelCheck, error)
 }

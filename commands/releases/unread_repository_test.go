@@ -9,21 +9,21 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 )
 
 // uncachedBranch has never been read.
 type uncachedBranch struct{ *FakeBranch }
 
-func (uncachedBranch) ReadFolderOrLastKnown(string, string, time.Duration) (fs.FS, migrate.Commit, error) {
-	return nil, migrate.Commit{}, &ops.Error{Message: "acme/shop does not answer."}
+func (uncachedBranch) ReadFolderOrLastKnown(string, string, time.Duration) (fs.FS, planner.Commit, error) {
+	return nil, planner.Commit{}, &ops.Error{Message: "acme/shop does not answer."}
 }
 
 func TestDeployListIsNotGreenWhileRepositoryCannotBeRead(t *testing.T) {
 	t.Parallel()
 	branch := &FakeBranch{1}
 	for _, tt := range []struct {
-		repository migrate.Repository
+		repository planner.Repository
 		line       string
 		want       ops.Severity
 	}{

@@ -20,9 +20,9 @@ import (
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
 )
@@ -118,7 +118,7 @@ func TestBlockedBuildIsReportedWithReason(t *testing.T) {
 // unreachableBranch returns the previous state of the branch.
 type unreachableBranch struct{ *FakeBranch }
 
-func (u unreachableBranch) ReadFolderOrLastKnown(dir, at string, _ time.Duration) (fs.FS, migrate.Commit, error) {
+func (u unreachableBranch) ReadFolderOrLastKnown(dir, at string, _ time.Duration) (fs.FS, planner.Commit, error) {
 	files, commit, err := u.FakeBranch.ReadFolderOrLastKnown(dir, at, 0)
 	if at == "" {
 		commit.UnreachableReason = "acme/shop does not answer."
@@ -131,7 +131,7 @@ func TestBuildIsNotReportedAsBlockedWhileBranchIsUnreachable(t *testing.T) {
 	r, end := NewReleaseFixture(t)
 	defer end()
 	Configure(r.Databases, "orders", func(d *command.Database) {
-		d.Migrations = migrate.Folder{Tool: migrate.GolangMigrate, Dir: "db", Repository: unreachableBranch{&r.Branch}}
+		d.Migrations = planner.Folder{Tool: planner.GolangMigrate, Dir: "db", Repository: unreachableBranch{&r.Branch}}
 	})
 	r.Branch = FakeBranch{1, 2, 1}
 	r.StartBuild(1)
@@ -228,7 +228,7 @@ func TestManuallyPromotedBuildIsReplacedOnlyByLaterBuilds(t *testing.T) {
 // columnDroppingBranch is a branch whose newest migration drops a column.
 type columnDroppingBranch struct{ FakeBranch }
 
-func (c *columnDroppingBranch) ReadFolderOrLastKnown(dir, at string, _ time.Duration) (fs.FS, migrate.Commit, error) {
+func (c *columnDroppingBranch) ReadFolderOrLastKnown(dir, at string, _ time.Duration) (fs.FS, planner.Commit, error) {
 	if at == "" {
 		at = CommitSHA(len(c.FakeBranch) - 1)
 	}
@@ -248,7 +248,7 @@ func TestDeferredMigrationRunsAfterRelease(t *testing.T) {
 	defer end()
 	r.Apps = []command.App{r.App}
 	Configure(r.Databases, "orders", func(d *command.Database) {
-		d.Migrations = migrate.Folder{Tool: migrate.GolangMigrate, Dir: "db", Repository: &columnDroppingBranch{FakeBranch{1, 3}}}
+		d.Migrations = planner.Folder{Tool: planner.GolangMigrate, Dir: "db", Repository: &columnDroppingBranch{FakeBranch{1, 3}}}
 	})
 	asked, err := json.Marshal(PlanChange(t, migrationCommands{r.Project}, "migrate up orders").View)
 	if err != nil {
@@ -267,7 +267,7 @@ func TestDeferredMigrationRunsAfterRelease(t *testing.T) {
 	if err := json.Unmarshal(planned.Plan, &plan); err != nil || len(plan.Migrations) != 1 || plan.Migrations[0].Name != "0003_step" {
 		t.Fatalf("plan = %+v, %v, want it to defer 0003_step", plan, err)
 	}
-	r.History.Accepted = []migrate.AcceptedDifference{migrate.AcceptedDifference(plan.Migrations[0])}
+	r.History.Accepted = []planner.AcceptedDifference{planner.AcceptedDifference(plan.Migrations[0])}
 	r.StartBuild(1)
 	r.FinishBuild(1)
 	if found, err := releaseNewest(r, allowRelease); err != nil || len(found.WaitingIDs) != 1 {

@@ -12,11 +12,11 @@ import (
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/release"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
-	"github.com/dbbot/dbbot/ops/release"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
 )
 
@@ -28,7 +28,7 @@ type sleepingDatabase struct {
 	lastRunAt time.Time
 }
 
-func (sd *sleepingDatabase) ReadHistory(ctx context.Context, database string) (apply.Server, migrate.History, error) {
+func (sd *sleepingDatabase) ReadHistory(ctx context.Context, database string) (apply.Server, planner.History, error) {
 	sd.readCount++
 	return sd.Migrator.ReadHistory(ctx, database)
 }
@@ -82,7 +82,7 @@ type failingRepository struct {
 	branchErr, commitErr error
 }
 
-func (f *failingRepository) ReadFolderOrLastKnown(dir, at string, _ time.Duration) (fs.FS, migrate.Commit, error) {
+func (f *failingRepository) ReadFolderOrLastKnown(dir, at string, _ time.Duration) (fs.FS, planner.Commit, error) {
 	files, commit, _ := f.FakeBranch.ReadFolderOrLastKnown(dir, at, 0)
 	if at == "" {
 		return files, commit, f.branchErr

@@ -9,7 +9,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/audit"
+	"github.com/dbbot/dbbot/ops/rules/audit"
 	"github.com/dbbot/dbbot/ops/testkit"
 )
 

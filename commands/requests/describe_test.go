@@ -8,8 +8,8 @@ import (
 
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/audit"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/audit"
 )
 
 // A terminal cannot mention people. Names from people and servers must not break the line.

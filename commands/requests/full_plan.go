@@ -6,7 +6,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
-	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // Approvers must be able to read all SQL of a plan, to the last character. A card shows it if Slack has room.

@@ -2,7 +2,7 @@ package requests
 
 import (
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // ReadResult returns what the run of a request did. It returns the zero value if no run has ended.

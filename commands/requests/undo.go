@@ -10,8 +10,8 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 const maxUndoSections = 3
@@ -23,7 +23,7 @@ func UndoSections(ctx context.Context, reader RequestReader, targets []ops.Targe
 		return nil
 	}
 	list, _ := reader.ListRequests(ctx, approval.Filter{
-		States: []approval.State{approval.Succeeded}, Databases: parse.DatabaseNames(targets), Since: time.Now().Add(-tablerows.UndoTTL),
+		States: []approval.State{approval.Succeeded}, Databases: parse.DatabaseNames(targets), Since: time.Now().Add(-edit.UndoTTL),
 		Limit: command.MaxSearchedRequests,
 	})
 	for _, r := range list {

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/dbbot/dbbot/commands/command"
-	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // FindUrgentRequest returns one of the approved requests to which a run should give way while it waits for a table, or

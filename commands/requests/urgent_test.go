@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/commands/requests"
-	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 func TestWaitingRunGivesWayToRepairsOfItsDatabase(t *testing.T) {

@@ -14,9 +14,9 @@ import (
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
-	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 func TestRewindLookCreatesTemporaryCopy(t *testing.T) {
@@ -69,12 +69,12 @@ func TestRewindLookCreatesTemporaryCopy(t *testing.T) {
 type fakeLosses string
 
 func (f fakeLosses) FindLosses(
-	context.Context, string, string, string, int64, tablerows.Scope,
-) (tablerows.Losses, error) {
-	tables := ops.Map(strings.Fields(string(f)), func(table string) tablerows.TableLoss {
-		return tablerows.TableLoss{Table: "public." + table, MissingRows: 396}
+	context.Context, string, string, string, int64, edit.Scope,
+) (edit.Losses, error) {
+	tables := ops.Map(strings.Fields(string(f)), func(table string) edit.TableLoss {
+		return edit.TableLoss{Table: "public." + table, MissingRows: 396}
 	})
-	return tablerows.Losses{Tables: tables}, nil
+	return edit.Losses{Tables: tables}, nil
 }
 
 // The application may have deleted the rows of other tables itself.

@@ -9,11 +9,11 @@ import (
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/service"
-	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 type Tools struct {
@@ -29,8 +29,8 @@ type Tools struct {
 type LossFinder interface {
 	// FindLosses takes an empty host if the copy is on the same server, and the LastFileNode of its backup or 0.
 	FindLosses(
-		ctx context.Context, database, copyName, host string, lastFileNode int64, scope tablerows.Scope,
-	) (tablerows.Losses, error)
+		ctx context.Context, database, copyName, host string, lastFileNode int64, scope edit.Scope,
+	) (edit.Losses, error)
 }
 
 // Restorer restores backups. Its errors are *ops.Error, or wrap ops.ErrUnavailable, ops.ErrOutcomeUnclear or the

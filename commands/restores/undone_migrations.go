@@ -10,9 +10,9 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore"
-	"github.com/dbbot/dbbot/ops/migrate/watched"
+	"github.com/dbbot/dbbot/ops/migrations/watched"
+	"github.com/dbbot/dbbot/ops/pg/toolhistory"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
-	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // undoneMigrations says what replacing a database does to its migrations.

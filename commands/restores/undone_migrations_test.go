@@ -13,11 +13,11 @@ import (
 	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup/restore"
-	"github.com/dbbot/dbbot/ops/migrate/watched"
+	"github.com/dbbot/dbbot/ops/migrations/watched"
+	"github.com/dbbot/dbbot/ops/pg/toolhistory"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/tasktest"
-	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 func newKnexState(entries ...string) toolhistory.State {

@@ -11,17 +11,17 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrator"
-	"github.com/dbbot/dbbot/ops/policy"
-	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/migrations/runner"
+	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/policy"
 )
 
 // This file plans a statement in batches. batches_card.go shows the plan, and batches_run.go runs it.
 
 // batchPlan is the part of a plan that only a statement in batches has.
 type batchPlan struct {
-	tablerows.BatchStart
+	edit.BatchStart
 	Table         string   `json:"table"`
 	DeletedTables []string `json:"deletes,omitempty"`
 	CountsMatches bool     `json:"counts,omitempty"` // no row should match afterwards
@@ -50,13 +50,13 @@ func (w wantedStatement) canRunInBatches() bool {
 }
 
 func (t Tools) planBatches(
-	ctx context.Context, session migrator.Session, wanted wantedStatement, plan rowChangePlan,
+	ctx context.Context, session runner.Session, wanted wantedStatement, plan rowChangePlan,
 ) (planned command.PlannedChange[rowChangePlan], _ error) {
 	statement := plan.listRowStatements()[0]
 	statement.MayShowKeys = t.Policy.ShowsRowKeys(wanted.target)
 	statement.StartsOver = wanted.position == resetsPosition
 	card := batchCard{wantedStatement: wanted}
-	server, err := session.RunReadOnly(ctx, tablerows.StoreResult(&card.BatchPreview, statement.PreviewBatches))
+	server, err := session.RunReadOnly(ctx, edit.StoreResult(&card.BatchPreview, statement.PreviewBatches))
 	if err != nil {
 		return planned, err
 	}
@@ -87,7 +87,7 @@ func (t Tools) planBatches(
 	plan.Triggers = card.TriggerEffect
 	plan.RelatedTables = card.listRelatedTables()
 	plan.Batches = batchPlan{
-		BatchStart:    tablerows.BatchStart{Earlier: card.Position.Request, Continues: card.continues()},
+		BatchStart:    edit.BatchStart{Earlier: card.Position.Request, Continues: card.continues()},
 		Table:         card.Table,
 		DeletedTables: card.DeletedTables,
 		CountsMatches: card.ExcludesChangedRow,
@@ -140,7 +140,7 @@ func (t Tools) findBatchRequest(ctx context.Context, database string, id approva
 }
 
 // describeFirstBackup names the copy from before the first batch. It is nil if there is none, or if it is too old.
-func (t Tools) describeFirstBackup(ctx context.Context, database string, position tablerows.Position) answer.Text {
+func (t Tools) describeFirstBackup(ctx context.Context, database string, position edit.Position) answer.Text {
 	first, err := t.findBatchRequest(ctx, database, approval.RequestID(position.FirstRequest))
 	if err != nil || time.Since(first.StartedAt) > maxFirstBackupAge { // dbbot then takes another one
 		return nil

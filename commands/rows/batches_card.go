@@ -10,16 +10,16 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/review/lint"
-	"github.com/dbbot/dbbot/ops/review/lint/schema"
-	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // batchCard has what approvers of a statement in batches must know.
 type batchCard struct {
 	wantedStatement
-	tablerows.BatchPreview
+	edit.BatchPreview
 	review migrations.StatementReview
 
 	destroysValues bool
@@ -165,7 +165,7 @@ func (b batchCard) describeRelatedRows() (lines []answer.Text) {
 
 func (b batchCard) describeRun() []answer.Text {
 	work := lint.EstimateRowChange(b.Tag, b.Keys, b.Rows, b.Indexes)
-	work += time.Duration(float64(work) * float64(b.RoundTrip) / float64(tablerows.BatchTime))
+	work += time.Duration(float64(work) * float64(b.RoundTrip) / float64(edit.BatchTime))
 	duration := migrations.FormatApproximateDuration(work)
 	var further []string
 	if b.takesBackup {

@@ -10,17 +10,17 @@ import (
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/migrator"
-	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/runner"
+	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // positionReadTimeout limits the look at the position after a run has stopped.
 const positionReadTimeout = 10 * time.Second
 
 // runBatches first takes the position, as a recorded step, so that the request runs only once.
-func (t Tools) runBatches(ctx context.Context, plan rowChangePlan, run migrator.Run) (answer.View, error) {
+func (t Tools) runBatches(ctx context.Context, plan rowChangePlan, run runner.Run) (answer.View, error) {
 	request := run.Request
 	statement := plan.listRowStatements()[0]
 	statement.MayShowKeys = t.Policy.ShowsRowKeys(request.Target)
@@ -31,7 +31,7 @@ func (t Tools) runBatches(ctx context.Context, plan rowChangePlan, run migrator.
 		return migrations.BuildBlockedView(plan.Alias, report), err
 	}
 
-	batches := tablerows.BatchRun{
+	batches := edit.BatchRun{
 		Statement:     statement,
 		Request:       int64(request.ID),
 		CountsMatches: plan.Batches.CountsMatches,
@@ -42,7 +42,7 @@ func (t Tools) runBatches(ctx context.Context, plan rowChangePlan, run migrator.
 		return t.finishedBatchesView(ctx, request, plan, result), nil
 	}
 
-	if errors.Is(err, tablerows.ErrTableReplaced) {
+	if errors.Is(err, edit.ErrTableReplaced) {
 		const text = "It had changed %s before. Resume finds out where the table is now, or asks you."
 		rest := answer.Textf(text, answer.FormatGroupedCount(result.ChangedRows, "row"))
 		title := "Stopped the batches on " + formatTableName(plan.Batches.Table)
@@ -65,10 +65,10 @@ func (b batchEstimates) estimateRemainingBytes(passedKeys int64) int64 {
 }
 
 // newBatchReporter shows the changed rows, and the time that the remaining keys will need.
-func (r rowChangePlan) newBatchReporter(progress ops.Progress) func(tablerows.Position, int64, string) {
+func (r rowChangePlan) newBatchReporter(progress ops.Progress) func(edit.Position, int64, string) {
 	var rows string
 	withTime := command.WithRemainingTime(func(phase string, done, total int64) { progress(rows+phase, done, total) })
-	return func(position tablerows.Position, passedKeys int64, waitsFor string) {
+	return func(position edit.Position, passedKeys int64, waitsFor string) {
 		rows = answer.FormatGroupedCount(position.ChangedRows, "row")
 		phase := " done"
 		if waitsFor != "" {
@@ -81,12 +81,12 @@ func (r rowChangePlan) newBatchReporter(progress ops.Progress) func(tablerows.Po
 // readFinalPosition first ends the sessions of the request. The position is zero if the request has not begun.
 func (t Tools) readFinalPosition(
 	ctx context.Context, request approval.Request, plan rowChangePlan,
-) (position tablerows.Position, _ error) {
+) (position edit.Position, _ error) {
 	run, err := t.Statements.InspectOrphanedRun(ctx, plan.Alias, request, 1)
 	if err != nil || run.Outcome == apply.NoStepDone {
 		return position, err
 	}
-	read := tablerows.StoreResult(&position, plan.listRowStatements()[0].ReadPosition)
+	read := edit.StoreResult(&position, plan.listRowStatements()[0].ReadPosition)
 	_, err = t.Statements.RunReadOnly(ctx, plan.Alias, read)
 	return position, err
 }
@@ -105,7 +105,7 @@ func (t Tools) inspectOrphanedBatches(
 		return command.ChangePartial, view, nil
 	}
 
-	var result migrator.BatchResult
+	var result runner.BatchResult
 	result.Position = position
 	plan.Batches.CountsMatches = false // the inspection has no time for that
 	view := t.finishedBatchesView(ctx, request, plan, result)
@@ -148,7 +148,7 @@ func (r rowChangePlan) unfinishedBatchesView(request approval.Request, title str
 }
 
 func (t Tools) finishedBatchesView(
-	ctx context.Context, request approval.Request, plan rowChangePlan, result migrator.BatchResult,
+	ctx context.Context, request approval.Request, plan rowChangePlan, result runner.BatchResult,
 ) answer.View {
 	title := plan.formatBatchTitle("", result.ChangedRows)
 	view := answer.View{Title: title, Severity: ops.OK, Short: answer.NewShort(ops.OK, title)}

@@ -13,12 +13,12 @@ import (
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/migrator"
-	"github.com/dbbot/dbbot/ops/sql/script"
-	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/runner"
+	"github.com/dbbot/dbbot/ops/pg/script"
+	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // newRowChange returns a change that stores the old rows, so that it can be undone.
@@ -49,7 +49,7 @@ func (t Tools) createRecoveryPointAndRun(
 	}
 
 	step, _ := plan.asMigrationStep()
-	run := migrator.Run{
+	run := runner.Run{
 		Database: plan.Alias,
 		Request:  request,
 		Identity: approval.DatabaseIdentity{System: plan.SystemID, Database: plan.Database},
@@ -68,15 +68,15 @@ func (t Tools) createRecoveryPointAndRun(
 }
 
 func (t Tools) runStatementOrRestoreRows(
-	ctx context.Context, plan rowChangePlan, run migrator.Run,
+	ctx context.Context, plan rowChangePlan, run runner.Run,
 ) (answer.View, error) {
 	request := run.Request
 	progress := serializeProgress(run.Progress)
 	step, statement := plan.asMigrationStep()
-	undoTable, maxRows := tablerows.UndoTable{Request: int64(request.ID), RequestedAt: request.RequestedAt}, maxApprovedRows(plan.RowCount)
+	undoTable, maxRows := edit.UndoTable{Request: int64(request.ID), RequestedAt: request.RequestedAt}, maxApprovedRows(plan.RowCount)
 	undoTable = undoTable.WithProgress(command.WithRemainingTime(progress))
 
-	var result tablerows.ChangeResult
+	var result edit.ChangeResult
 	var otherBackups backups.OtherBackups
 	var source copySource
 	switch {
@@ -121,7 +121,7 @@ func (t Tools) runStatementOrRestoreRows(
 	}
 	if plan.UndoSQL == "" && statement.Node.GetIndexStmt() != nil {
 		// If this fails, the view only lacks the button that drops the index.
-		_, _ = t.Statements.RunReadOnly(ctx, plan.Alias, tablerows.FindDropOfNewIndex(statement.Node, &plan.UndoSQL))
+		_, _ = t.Statements.RunReadOnly(ctx, plan.Alias, edit.FindDropOfNewIndex(statement.Node, &plan.UndoSQL))
 	}
 
 	recordErr := t.recordRestoredTables(ctx, plan, source, result.Inserted)
@@ -176,7 +176,7 @@ func (t Tools) endAndInspectOrphanedRowChange(ctx context.Context, request appro
 
 // copySource is a connection to a copy, and the backup from which dbbot has made it.
 type copySource struct {
-	tablerows.CopyConnection
+	edit.CopyConnection
 	backup        backup.Backup // zero for a copy at the provider, or if the backup was deleted since
 	backupFault   *ops.Error    // why it could not be read otherwise
 	partialCopyOf backup.ID     // empty if the copy has the rows of all tables

@@ -12,10 +12,10 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/review/lint/schema"
-	"github.com/dbbot/dbbot/ops/sql/script"
-	"github.com/dbbot/dbbot/ops/sql/sqltree"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/pg/script"
+	"github.com/dbbot/dbbot/ops/pg/sqltree"
 )
 
 // An index is part of the schema. dbbot builds it at once in an incident, but the repository must get it, too: otherwise the
@@ -38,16 +38,16 @@ func (t Tools) describeIndexInSchema(ctx context.Context, database, sql, undoSQL
 	defaultName := schema.GenerateObjectName(index.GetRelation().GetRelname(), ops.Map(keys, nameIndexKey), "idx")
 	index.Idxname = cmp.Or(index.GetIdxname(), defaultName)
 
-	if folder.Tool == migrate.Prisma && migrations.ReadMigrationFiles(ctx, folder).Set.Tool == migrate.Prisma8 {
+	if folder.Tool == planner.Prisma && migrations.ReadMigrationFiles(ctx, folder).Set.Tool == planner.Prisma8 {
 		advice := answer.Textf("Add the index to Prisma's contract, with the name %v, and plan a migration.", answer.LiteralName(index.GetIdxname()))
 		return []answer.Part{{Section: &answer.Section{ID: "index_in_schema", Summary: advice}}}
 	}
 
 	var file, line string
 	switch folder.Tool {
-	case migrate.Prisma:
+	case planner.Prisma:
 		file, line = "schema.prisma", formatPrismaIndex(index, keys)
-	case migrate.Drizzle:
+	case planner.Drizzle:
 		file, line = "Drizzle's schema", formatDrizzleIndex(index, keys)
 	}
 

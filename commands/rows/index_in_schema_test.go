@@ -7,25 +7,25 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 )
 
 func TestIndexGetsItsLineForTheSchemaAndAMigrationThatPassesTwice(t *testing.T) {
 	for _, tt := range []struct {
-		tool                  migrate.Tool
+		tool                  planner.Tool
 		keys, undo, line, sql string
 	}{
-		{migrate.Prisma, `("postId")`, "", `@@index([postId], map: "notes_postId_idx")`, `"notes_postId_idx" ON public.notes USING btree ("postId");`},
-		{migrate.Prisma, `(a, b DESC)`, "DROP INDEX CONCURRENTLY public.notes_a_b_idx1", `@@index([a, b(sort: Desc)], map: "notes_a_b_idx1")`, "notes_a_b_idx1 ON"},
-		{migrate.Prisma, `USING gin (a extensions.gin_trgm_ops)`, "", `@@index([a(ops: raw("gin_trgm_ops"))], type: Gin, map: "notes_a_idx")`, "notes_a_idx ON"},
-		{migrate.Prisma, `((lower(a)))`, "", "", "notes_lower_idx ON"},
-		{migrate.Drizzle, `(user_id, at DESC)`, "", `index("notes_user_id_at_idx").on(t.userId, t.at.desc().nullsFirst())`, "notes_user_id_at_idx ON"},
-		{migrate.Drizzle, `USING gin (a gin_trgm_ops)`, "", `index("notes_a_idx").using("gin", t.a.op("gin_trgm_ops"))`, "notes_a_idx ON"},
-		{migrate.Drizzle, `((a ->> 'b'))`, "", "index(\"notes_expr_idx\").on(sql`(a ->> 'b')`)", "notes_expr_idx ON"},
-		{migrate.Drizzle, `(a) WHERE b`, "", "", "notes_a_idx ON"},
-		{migrate.GolangMigrate, `(a)`, "", "", "notes_a_idx ON"},
+		{planner.Prisma, `("postId")`, "", `@@index([postId], map: "notes_postId_idx")`, `"notes_postId_idx" ON public.notes USING btree ("postId");`},
+		{planner.Prisma, `(a, b DESC)`, "DROP INDEX CONCURRENTLY public.notes_a_b_idx1", `@@index([a, b(sort: Desc)], map: "notes_a_b_idx1")`, "notes_a_b_idx1 ON"},
+		{planner.Prisma, `USING gin (a extensions.gin_trgm_ops)`, "", `@@index([a(ops: raw("gin_trgm_ops"))], type: Gin, map: "notes_a_idx")`, "notes_a_idx ON"},
+		{planner.Prisma, `((lower(a)))`, "", "", "notes_lower_idx ON"},
+		{planner.Drizzle, `(user_id, at DESC)`, "", `index("notes_user_id_at_idx").on(t.userId, t.at.desc().nullsFirst())`, "notes_user_id_at_idx ON"},
+		{planner.Drizzle, `USING gin (a gin_trgm_ops)`, "", `index("notes_a_idx").using("gin", t.a.op("gin_trgm_ops"))`, "notes_a_idx ON"},
+		{planner.Drizzle, `((a ->> 'b'))`, "", "index(\"notes_expr_idx\").on(sql`(a ->> 'b')`)", "notes_expr_idx ON"},
+		{planner.Drizzle, `(a) WHERE b`, "", "", "notes_a_idx ON"},
+		{planner.GolangMigrate, `(a)`, "", "", "notes_a_idx ON"},
 	} {
-		tools := Tools{Databases: map[string]command.Database{"shop": {Migrations: migrate.Folder{Tool: tt.tool}}}}
+		tools := Tools{Databases: map[string]command.Database{"shop": {Migrations: planner.Folder{Tool: tt.tool}}}}
 		parts := tools.describeIndexInSchema(t.Context(), "shop", "CREATE INDEX CONCURRENTLY ON public.notes "+tt.keys, tt.undo)
 		codes := ops.Map(ops.Filter(parts, func(p answer.Part) bool { return p.Code != nil }), func(p answer.Part) string { return p.Code.Text })
 

@@ -13,22 +13,22 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/loss"
-	"github.com/dbbot/dbbot/ops/tablerows"
-	"github.com/dbbot/dbbot/ops/task"
+	"github.com/dbbot/dbbot/ops/backup/loss"
+	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/task"
 )
 
 // deletedKeys has a record for each request that has run statements. It never expires, because a team can keep a
 // backup for any time.
-var deletedKeys = task.Kind[tablerows.DeletedKeys]{Name: "deleted_keys", Version: 1}
+var deletedKeys = task.Kind[edit.DeletedKeys]{Name: "deleted_keys", Version: 1}
 
 // recordDeletedKeys makes a change store its deleted keys before the commit, so that no crash loses them.
-func (t Tools) recordDeletedKeys(undoTable tablerows.UndoTable, change tablerows.TxFunc) tablerows.TxFunc {
+func (t Tools) recordDeletedKeys(undoTable edit.UndoTable, change edit.TxFunc) edit.TxFunc {
 	if t.TaskRecords == nil {
 		return change
 	}
-	return undoTable.ReportDeletedKeys(change, func(ctx context.Context, keys tablerows.DeletedKeys) error {
+	return undoTable.ReportDeletedKeys(change, func(ctx context.Context, keys edit.DeletedKeys) error {
 		return deletedKeys.Write(ctx, t.TaskRecords, fmt.Sprint(undoTable.Request), keys)
 	})
 }
@@ -60,7 +60,7 @@ func (t Tools) addDeletions(ctx context.Context, source *copySource, plan rowCha
 		case err != nil:
 			return err
 		case record.IsStored:
-			known := tablerows.Deletion{Request: int64(deletion.Request), Keys: record.Value}
+			known := edit.Deletion{Request: int64(deletion.Request), Keys: record.Value}
 			source.Deletions = append(source.Deletions, known)
 		case deletion.HasDelete:
 			source.withoutKeys = append(source.withoutKeys, deletion)
@@ -70,7 +70,7 @@ func (t Tools) addDeletions(ctx context.Context, source *copySource, plan rowCha
 }
 
 // listReturningDeletions returns the requests without stored keys that may have deleted rows of the restored tables.
-func (c copySource) listReturningDeletions(restored []tablerows.ChangedTable) (ids []approval.RequestID) {
+func (c copySource) listReturningDeletions(restored []edit.ChangedTable) (ids []approval.RequestID) {
 	for _, deletion := range c.withoutKeys {
 		if len(selectDeletedTables(deletion, restored)) > 0 || len(deletion.Tables) == 0 {
 			ids = append(ids, deletion.Request)
@@ -79,17 +79,17 @@ func (c copySource) listReturningDeletions(restored []tablerows.ChangedTable) (i
 	return ids
 }
 
-func selectDeletedTables(deletion restores.Deletion, tables []tablerows.ChangedTable) []tablerows.ChangedTable {
-	return ops.Filter(tables, func(t tablerows.ChangedTable) bool {
+func selectDeletedTables(deletion restores.Deletion, tables []edit.ChangedTable) []edit.ChangedTable {
+	return ops.Filter(tables, func(t edit.ChangedTable) bool {
 		return slices.Contains(deletion.Tables, string(loss.ParseTableName(t.Table)))
 	})
 }
 
 // askAboutBatchDeletions asks if rows would return to a table from which a request has deleted in batches.
 func (r restoreCard) askAboutBatchDeletions(deletions []restores.Deletion) error {
-	missing := countRows(r.Differences, func(d tablerows.TableDifference) int64 { return d.MissingRows })
+	missing := countRows(r.Differences, func(d edit.TableDifference) int64 { return d.MissingRows })
 	var ids []approval.RequestID
-	var deleted []tablerows.ChangedTable
+	var deleted []edit.ChangedTable
 	for _, deletion := range deletions {
 		if tables := selectDeletedTables(deletion, missing); deletion.IsInBatches && len(tables) > 0 {
 			ids = append(ids, deletion.Request)
@@ -156,19 +156,19 @@ func (r restoreCard) describeDeletedRows() (answer.Text, ops.CommandCall) {
 	wider := r.plan
 	wider.IncludedRequests = slices.Concat(r.plan.IncludedRequests, ids)
 
-	rows := countRows(r.Differences, func(d tablerows.TableDifference) int64 { return d.DeletedRows })
+	rows := countRows(r.Differences, func(d edit.TableDifference) int64 { return d.DeletedRows })
 	text := answer.Textf("dbbot leaves out %v, which %s deleted.", joinRowCounts(rows), restores.NameRequests(ids))
 	return text, wider.buildRestoreCall()
 }
 
 // describeSignIns returns nil unless sessions or one-time tokens are left out.
 func (r restoreCard) describeSignIns() answer.Text {
-	leftOut := ops.Filter(r.Differences, func(d tablerows.TableDifference) bool { return d.HasLeftOutSignIns })
+	leftOut := ops.Filter(r.Differences, func(d edit.TableDifference) bool { return d.HasLeftOutSignIns })
 	if len(leftOut) == 0 {
 		return nil
 	}
 
-	tables := ops.Map(leftOut, tablerows.TableDifference.NameInCopy)
+	tables := ops.Map(leftOut, edit.TableDifference.NameInCopy)
 	const text = "Rows of %v could sign people in again, so they return only if you name their table."
 	return answer.Textf(text, joinTableNames(tables))
 }

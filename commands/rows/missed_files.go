@@ -8,9 +8,9 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/tablerows"
-	"github.com/dbbot/dbbot/ops/toolhistory"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/pg/toolhistory"
+	"github.com/dbbot/dbbot/ops/rows/edit"
 )
 
 // MigrationReader compares the migration history of a database with its folder.
@@ -20,9 +20,9 @@ type MigrationReader interface {
 
 // laterMigrations are the migrations that have run, or were undone, since the time of a copy.
 type laterMigrations struct {
-	files      []tablerows.LaterFile // of the configured tool
-	others     []toolhistory.Change  // of the tools whose files dbbot does not read
-	unread     []string              // the tools whose histories were not compared
+	files      []edit.LaterFile     // of the configured tool
+	others     []toolhistory.Change // of the tools whose files dbbot does not read
+	unread     []string             // the tools whose histories were not compared
 	hasHistory bool
 	err        error // why some may be missing; it prevents no restore
 }
@@ -48,7 +48,7 @@ func (t Tools) readLaterMigrations(ctx context.Context, database string, source 
 // listLaterFiles returns the files that have run since the time of a copy. With an error, some may be missing.
 func (t Tools) listLaterFiles(
 	ctx context.Context, database string, source copySource,
-) (files []tablerows.LaterFile, _ error) {
+) (files []edit.LaterFile, _ error) {
 	steps, err := t.listLaterSteps(ctx, database, source)
 	for _, step := range steps {
 		file, name := step.File(), step.Migration.Name
@@ -58,12 +58,12 @@ func (t Tools) listLaterFiles(
 		if step.Down {
 			name = file.Path
 		}
-		files = append(files, tablerows.LaterFile{Name: name, Script: file.Parse()})
+		files = append(files, edit.LaterFile{Name: name, Script: file.Parse()})
 	}
 	return files, err
 }
 
-func (t Tools) listLaterSteps(ctx context.Context, database string, source copySource) ([]migrate.Step, error) {
+func (t Tools) listLaterSteps(ctx context.Context, database string, source copySource) ([]planner.Step, error) {
 	live, err := t.Migrations.ReadDatabaseMigrations(ctx, ops.Target{Database: database})
 	if err != nil {
 		return nil, err
@@ -79,7 +79,7 @@ func (t Tools) listLaterSteps(ctx context.Context, database string, source copyS
 const unknownMigrationsText = "Migrations since the copy were not checked, because dbbot finds no migration history."
 
 // describeMissedMigrations has a sentence for each migration that ran without the restored rows.
-func (r restoreCard) describeMissedMigrations(files []tablerows.MissedFile) []answer.Text {
+func (r restoreCard) describeMissedMigrations(files []edit.MissedFile) []answer.Text {
 	return append(ops.Map(files, describeMissedFile), describeOtherMigrations(r.later.others)...)
 }
 
@@ -87,7 +87,7 @@ func (r restoreCard) describeMissedMigrations(files []tablerows.MissedFile) []an
 // Assignments answer it only if they cover each column that a file has written.
 func (r restoreCard) checkValuesAreChosen() error {
 	var assignments []string
-	files := ops.Filter(r.MissedFiles, func(file tablerows.MissedFile) bool { return file.NeedsValues })
+	files := ops.Filter(r.MissedFiles, func(file edit.MissedFile) bool { return file.NeedsValues })
 	for _, file := range files {
 		for _, open := range file.Unassigned {
 			assignment := formatAssignment(open.Table, open.Column, "<SQL>")
@@ -156,7 +156,7 @@ func describeOtherMigrations(changes []toolhistory.Change) (lines []answer.Text)
 	return lines
 }
 
-func describeMissedFile(file tablerows.MissedFile) answer.Text {
+func describeMissedFile(file edit.MissedFile) answer.Text {
 	var effects []answer.Text
 	if len(file.Written) > 0 {
 		effects = append(effects, answer.Textf("wrote to %v", joinTableNames(file.Written)))

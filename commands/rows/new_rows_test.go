@@ -10,10 +10,10 @@ import (
 	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/commands/rows"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/pg/toolhistory"
+	"github.com/dbbot/dbbot/ops/rows/edit"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
-	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 const workspacesSQL = `
@@ -28,7 +28,7 @@ const workspacesSQL = `
 type copyWithoutMigrations struct{ *copyReader }
 
 func (copyWithoutMigrations) ReadLiveAndCopiedHistories(
-	context.Context, string, tablerows.CopyConnection,
+	context.Context, string, edit.CopyConnection,
 ) (live, earlier toolhistory.State, _ error) {
 	return live, earlier, nil
 }

@@ -11,11 +11,11 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/sql/script"
-	"github.com/dbbot/dbbot/ops/tablerows"
-	"github.com/dbbot/dbbot/ops/toolhistory"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/pg/script"
+	"github.com/dbbot/dbbot/ops/pg/toolhistory"
+	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // rowChangePlan is what people approve. It has either statements, or an earlier request to undo, or a copy with the missing rows.
@@ -36,17 +36,17 @@ type rowChangePlan struct {
 
 	Series approval.RequestID `json:"series,omitempty"` // the series whose approvals count for SQL
 
-	Triggers tablerows.TriggerEffect `json:"triggers,omitzero"` // the tables that triggers may change
+	Triggers edit.TriggerEffect `json:"triggers,omitzero"` // the tables that triggers may change
 	// StatementTriggers has the same for each statement, if SQL has several.
-	StatementTriggers []tablerows.TriggerEffect `json:"each,omitempty"`
+	StatementTriggers []edit.TriggerEffect `json:"each,omitempty"`
 
 	// RelatedTables are tables that nobody named, in which an undo or a restore changes rows through foreign keys.
 	RelatedTables []string `json:"related,omitempty"`
 
-	UndoTable      tablerows.UndoTable `json:"of,omitzero"`   // has the old rows of the earlier request
-	IncludeChanged bool                `json:"all,omitempty"` // also restore rows that somebody has changed since; also for a copy
+	UndoTable      edit.UndoTable `json:"of,omitzero"`   // has the old rows of the earlier request
+	IncludeChanged bool           `json:"all,omitempty"` // also restore rows that somebody has changed since; also for a copy
 
-	OmittedColumns []tablerows.OmittedColumn `json:"omitted,omitempty"` // dropped since the earlier request
+	OmittedColumns []edit.OmittedColumn `json:"omitted,omitempty"` // dropped since the earlier request
 
 	CopyName  string   `json:"copy,omitempty"`
 	Table     string   `json:"table,omitempty"`   // empty for all tables
@@ -63,7 +63,7 @@ type rowChangePlan struct {
 
 	OtherMigrations []toolhistory.Change `json:"other_migrations,omitempty"` // the same for tools without a folder
 
-	RecreatedRows []tablerows.ChangedTable `json:"recreated,omitempty"` // for the result after a crash
+	RecreatedRows []edit.ChangedTable `json:"recreated,omitempty"` // for the result after a crash
 
 	IsUpperLimit bool `json:"at_most,omitempty"` // RowCount includes rows that only the run compares
 
@@ -72,8 +72,8 @@ type rowChangePlan struct {
 
 func (r rowChangePlan) isInBatches() bool { return r.Batches.Table != "" }
 
-func (r rowChangePlan) selection() tablerows.Selection {
-	return tablerows.Selection{
+func (r rowChangePlan) selection() edit.Selection {
+	return edit.Selection{
 		Table: r.Table, IncludeChanged: r.IncludeChanged, Assignments: r.Assignments,
 		Columns: r.Columns, Condition: r.Condition,
 	}
@@ -118,7 +118,7 @@ func maxApprovedRows(rows int64) int64 { return rows + rows/10 }
 // findRowLimit allows half as many again for an estimate, which varies.
 func (r rowChangePlan) findRowLimit() int64 {
 	if r.isInBatches() {
-		return r.RowCount + max(r.RowCount/2, tablerows.MaxRows/10)
+		return r.RowCount + max(r.RowCount/2, edit.MaxRows/10)
 	}
 	return maxApprovedRows(r.RowCount)
 }
@@ -180,10 +180,10 @@ func (r rowChangePlan) asMigrationStep() (apply.PreparedStep, script.Statement) 
 }
 
 // listRowStatements returns the INSERT, UPDATE and DELETE statements of the plan, with the triggers that people have approved.
-func (r rowChangePlan) listRowStatements() (statements tablerows.Statements) {
+func (r rowChangePlan) listRowStatements() (statements edit.Statements) {
 	step, _ := r.asMigrationStep()
 	for i, s := range step.Script.Statements {
-		statement := tablerows.Statement{Node: s.Node, SQL: s.Text[:findStatementEnd(s.Text)], ApprovedTriggers: r.Triggers}
+		statement := edit.Statement{Node: s.Node, SQL: s.Text[:findStatementEnd(s.Text)], ApprovedTriggers: r.Triggers}
 		if i < len(r.StatementTriggers) {
 			statement.ApprovedTriggers = r.StatementTriggers[i]
 		}

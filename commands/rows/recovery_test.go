@@ -11,41 +11,41 @@ import (
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/rows"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/migrator"
-	"github.com/dbbot/dbbot/ops/policy"
-	"github.com/dbbot/dbbot/ops/tablerows"
-	"github.com/dbbot/dbbot/ops/toolhistory"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/runner"
+	"github.com/dbbot/dbbot/ops/pg/toolhistory"
+	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/policy"
 )
 
 // schemaStatementRunner runs statements on a FakeMigrator, which has no rows to read.
 type schemaStatementRunner struct{ *FakeMigrator }
 
-func (s schemaStatementRunner) RunReadOnly(context.Context, string, tablerows.TxFunc) (apply.Server, error) {
+func (s schemaStatementRunner) RunReadOnly(context.Context, string, edit.TxFunc) (apply.Server, error) {
 	return s.Server, nil
 }
 
-func (schemaStatementRunner) ConnectToCopy(context.Context, string, string, string) (none tablerows.CopyConnection, err error) {
+func (schemaStatementRunner) ConnectToCopy(context.Context, string, string, string) (none edit.CopyConnection, err error) {
 	return none, ops.ErrUnavailable
 }
 
 func (schemaStatementRunner) ReadHistoryOfCopy(
-	context.Context, string, tablerows.CopyConnection,
-) (migrate.History, error) {
-	return migrate.History{}, ops.ErrUnavailable
+	context.Context, string, edit.CopyConnection,
+) (planner.History, error) {
+	return planner.History{}, ops.ErrUnavailable
 }
 
 func (schemaStatementRunner) ReadLiveAndCopiedHistories(
-	context.Context, string, tablerows.CopyConnection,
+	context.Context, string, edit.CopyConnection,
 ) (live, earlier toolhistory.State, err error) {
 	return live, earlier, ops.ErrUnavailable
 }
 
 func (schemaStatementRunner) RunBatches(
-	context.Context, migrator.Run, tablerows.BatchRun, func(int64) int64,
-) (none migrator.BatchResult, _ error) {
+	context.Context, runner.Run, edit.BatchRun, func(int64) int64,
+) (none runner.BatchResult, _ error) {
 	return none, ops.ErrUnavailable
 }
 

@@ -6,15 +6,15 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/tablerows"
-	"github.com/dbbot/dbbot/ops/toolhistory"
+	"github.com/dbbot/dbbot/ops/pg/toolhistory"
+	"github.com/dbbot/dbbot/ops/rows/edit"
 )
 
 func TestRestoreOfNarrowedColumnSaysToWidenIt(t *testing.T) {
 	card := restoreCard{plan: rowChangePlan{Alias: "shop", CopyName: "shop_1", Columns: []string{"amount"}}}
-	card.Differences = []tablerows.TableDifference{{
+	card.Differences = []edit.TableDifference{{
 		Table:           "public.rates",
-		NarrowedColumns: []tablerows.NarrowedColumn{{Name: "amount", OldType: "numeric(12,2)", NewType: "real"}},
+		NarrowedColumns: []edit.NarrowedColumn{{Name: "amount", OldType: "numeric(12,2)", NewType: "real"}},
 	}}
 
 	got := ops.ErrorMessageWithHint(card.nothingToRestoreError(), "")
@@ -27,11 +27,11 @@ func TestRestoreOfNarrowedColumnSaysToWidenIt(t *testing.T) {
 }
 
 func TestRestoreAsksForValuesOnlyIfAMigrationMayHaveChangedThem(t *testing.T) {
-	purge := tablerows.MissedFile{Name: "2_purge", Written: []string{"public.orders"}}
-	cents := tablerows.MissedFile{Name: "3_cents", Written: []string{"public.orders"}, NeedsValues: true}
+	purge := edit.MissedFile{Name: "2_purge", Written: []string{"public.orders"}}
+	cents := edit.MissedFile{Name: "3_cents", Written: []string{"public.orders"}, NeedsValues: true}
 
 	card := restoreCard{plan: rowChangePlan{Alias: "shop", CopyName: "shop_1"}}
-	card.MissedFiles = []tablerows.MissedFile{purge}
+	card.MissedFiles = []edit.MissedFile{purge}
 	if err := card.checkValuesAreChosen(); err != nil {
 		t.Errorf("after a deletion: got %v, want no question", err)
 	}
@@ -41,12 +41,12 @@ func TestRestoreAsksForValuesOnlyIfAMigrationMayHaveChangedThem(t *testing.T) {
 		t.Errorf("got %q, want the name of the file and no choice", got)
 	}
 
-	card.MissedFiles = []tablerows.MissedFile{purge, cents}
+	card.MissedFiles = []edit.MissedFile{purge, cents}
 	if card.checkValuesAreChosen() == nil {
 		t.Error("after an update: got no question")
 	}
 
-	card.MissedFiles = []tablerows.MissedFile{purge}
+	card.MissedFiles = []edit.MissedFile{purge}
 	added := toolhistory.Entries{Count: 1, Names: []string{"4_unread"}}
 	card.later.others = []toolhistory.Change{{Tool: "Knex", Added: added}}
 	if card.checkValuesAreChosen() == nil {

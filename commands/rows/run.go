@@ -14,14 +14,14 @@ import (
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/review/lint"
-	"github.com/dbbot/dbbot/ops/review/lint/schema"
-	"github.com/dbbot/dbbot/ops/sql/script"
-	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/pg/script"
+	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // RunStatementCommand runs approved statements and stores the rows that they change. If a statement belongs in a migration, the
@@ -163,14 +163,14 @@ func (t Tools) previewStatement(
 ) (planned command.PlannedChange[rowChangePlan], _ error) {
 	step, _ := plan.asMigrationStep()
 
-	var effects []tablerows.StatementEffect
-	read := tablerows.FindIndexUndoStatement(wanted.Node, &plan.UndoSQL)
+	var effects []edit.StatementEffect
+	read := edit.FindIndexUndoStatement(wanted.Node, &plan.UndoSQL)
 	if wanted.Kind() == script.KindRows {
 		statements := plan.listRowStatements()
 		for i := range statements {
 			statements[i].MayShowKeys = t.Policy.ShowsRowKeys(wanted.target)
 		}
-		read = tablerows.StoreResult(&effects, statements.PreviewEffects)
+		read = edit.StoreResult(&effects, statements.PreviewEffects)
 	}
 	session := t.Statements.NewSession(wanted.target.Database)
 	defer session.Close()
@@ -179,9 +179,9 @@ func (t Tools) previewStatement(
 	}
 	server, err := session.RunReadOnly(ctx, read)
 	isSlow := errors.Is(err, apply.ErrSlowCount)
-	if (isSlow || errors.Is(err, tablerows.ErrTooManyRows)) && wanted.canRunInBatches() {
+	if (isSlow || errors.Is(err, edit.ErrTooManyRows)) && wanted.canRunInBatches() {
 		inBatches, batchErr := t.planBatches(ctx, session, wanted, plan)
-		if !isSlow || batchErr != nil || inBatches.Plan.RowCount > tablerows.MaxRows { // few rows keep their Undo
+		if !isSlow || batchErr != nil || inBatches.Plan.RowCount > edit.MaxRows { // few rows keep their Undo
 			return inBatches, batchErr
 		}
 	}
@@ -221,7 +221,7 @@ func (t Tools) previewStatement(
 
 	plan.RowCount, plan.Triggers = effect.TotalRows(), effect.TriggerEffect
 	if len(effects) > 1 {
-		plan.StatementTriggers = ops.Map(effects, func(e tablerows.StatementEffect) tablerows.TriggerEffect { return e.TriggerEffect })
+		plan.StatementTriggers = ops.Map(effects, func(e edit.StatementEffect) edit.TriggerEffect { return e.TriggerEffect })
 	}
 	planned = plan.toPlannedChange(server, card.view())
 	planned.Severe = isSevere
@@ -286,7 +286,7 @@ func (t Tools) readTableFacts(ctx context.Context, wanted wantedStatement) ([]li
 	session := t.Statements.NewSession(wanted.target.Database)
 	defer session.Close()
 
-	steps := lint.ParseSteps([]migrate.Step{migrations.PrepareStatement(wanted.sql).Step})
+	steps := lint.ParseSteps([]planner.Step{migrations.PrepareStatement(wanted.sql).Step})
 	facts, _ := session.ReadFacts(ctx, lint.MentionedRelations(steps), nil)
 	facts.Tool = t.Databases[wanted.target.Database].Migrations.Tool
 	return steps, facts

@@ -10,16 +10,16 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/sql/script"
-	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/pg/script"
+	"github.com/dbbot/dbbot/ops/rows/edit"
 )
 
 // statementCard has what approvers of a statement, or of several, must know.
 type statementCard struct {
 	wantedStatement
 	review  migrations.StatementReview
-	effect  tablerows.StatementEffect   // of all statements together
-	effects []tablerows.StatementEffect // of each INSERT, UPDATE and DELETE
+	effect  edit.StatementEffect   // of all statements together
+	effects []edit.StatementEffect // of each INSERT, UPDATE and DELETE
 	undoSQL string
 }
 

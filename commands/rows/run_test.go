@@ -7,7 +7,7 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/rows"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/policy"
+	"github.com/dbbot/dbbot/ops/rules/policy"
 )
 
 // TestRunCommandParsesTypedSQLOrRefusesIt checks which call dbbot makes of typed SQL, or which answer it gives at once.

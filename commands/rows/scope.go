@@ -9,14 +9,14 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/sql/script"
-	"github.com/dbbot/dbbot/ops/sql/sqltree"
-	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/pg/script"
+	"github.com/dbbot/dbbot/ops/pg/sqltree"
+	"github.com/dbbot/dbbot/ops/rows/edit"
 )
 
 // This file finds the names that the audit log has for a change.
 
-func newRowScope(tables []string, triggers tablerows.TriggerEffect) ops.ChangeScope {
+func newRowScope(tables []string, triggers edit.TriggerEffect) ops.ChangeScope {
 	return ops.ChangeScope{
 		Tables:        listDistinctNames(tables),
 		TriggerTables: listDistinctNames(slices.Concat(triggers.Saved, triggers.Unsaved)),
@@ -24,7 +24,7 @@ func newRowScope(tables []string, triggers tablerows.TriggerEffect) ops.ChangeSc
 }
 
 // newWriteScope is for an undo or a restore.
-func newWriteScope(write tablerows.WritePreview) ops.ChangeScope {
+func newWriteScope(write edit.WritePreview) ops.ChangeScope {
 	tables := slices.Concat(namesOfTables(write.Tables), namesOfReferencingTables(write.ReferencingTables))
 	return newRowScope(tables, write.TriggerEffect)
 }
@@ -34,7 +34,7 @@ func (s statementCard) findScope() ops.ChangeScope {
 		return ops.ChangeScope{Objects: listDistinctNames(listNamedObjects(s.Node))}
 	}
 
-	tables := ops.Map(s.effects, func(effect tablerows.StatementEffect) string { return effect.Table })
+	tables := ops.Map(s.effects, func(effect edit.StatementEffect) string { return effect.Table })
 	return newRowScope(append(tables, namesOfReferencingTables(s.effect.ReferencingTables)...), s.effect.TriggerEffect)
 }
 

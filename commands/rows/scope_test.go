@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dbbot/dbbot/ops/sql/script"
+	"github.com/dbbot/dbbot/ops/pg/script"
 )
 
 func TestScopeOfStatementHasItsObjectsAndNoValues(t *testing.T) {

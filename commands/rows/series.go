@@ -9,9 +9,9 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/sql/script"
-	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/pg/script"
+	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 const (
@@ -46,8 +46,8 @@ func (s seriesPlan) checkLimits() error {
 			Message: "A series needs at least one table.",
 			Hint:    "For example: series 200 30m carts users shop",
 		}
-	case s.Rows < 1 || s.Rows > tablerows.MaxRows:
-		return &ops.Error{Message: fmt.Sprintf("A series can change 1 to %d rows.", tablerows.MaxRows), Hint: "Request fewer rows, or write a migration."}
+	case s.Rows < 1 || s.Rows > edit.MaxRows:
+		return &ops.Error{Message: fmt.Sprintf("A series can change 1 to %d rows.", edit.MaxRows), Hint: "Request fewer rows, or write a migration."}
 	case s.Minutes < 1 || s.Minutes > maxMinutes:
 		return &ops.Error{Message: fmt.Sprintf("A series can last 1 to %d minutes.", maxMinutes), Hint: "Request another series later."}
 	}
@@ -70,7 +70,7 @@ func (t Tools) planSeries(ctx context.Context, wanted requestedSeries) (planned 
 	if len(open) >= maxOpenSeries {
 		return planned, &ops.Error{Message: fmt.Sprintf("%d series are open, the most at a time.", len(open)), Hint: "Wait until one ends: /db requests."}
 	}
-	server, err := t.Statements.RunReadOnly(ctx, plan.Alias, tablerows.StoreResult(&plan.Tables, tablerows.FindRestorableTables(plan.Tables)))
+	server, err := t.Statements.RunReadOnly(ctx, plan.Alias, edit.StoreResult(&plan.Tables, edit.FindRestorableTables(plan.Tables)))
 	if err != nil {
 		return planned, err
 	}
@@ -98,7 +98,7 @@ func (s seriesPlan) view() answer.View {
 func (t Tools) runSeries(ctx context.Context, request approval.Request, plan seriesPlan, progress ops.Progress) (answer.View, error) {
 	openCtx, cancel := context.WithDeadline(ctx, request.SeriesEnd())
 	defer cancel()
-	var changed []tablerows.ChangedTable
+	var changed []edit.ChangedTable
 	var countedAt time.Time
 	isFull := false
 	for !isFull {
@@ -114,7 +114,7 @@ func (t Tools) runSeries(ctx context.Context, request approval.Request, plan ser
 		if err == nil {
 			changed, countedAt = newest, endedAt
 		}
-		isFull = tablerows.SumChangedRows(changed) >= plan.Rows
+		isFull = edit.SumChangedRows(changed) >= plan.Rows
 	}
 
 	reason := ""
@@ -146,14 +146,14 @@ func (t Tools) checkStatementsOfSeries(ctx context.Context, series approval.Requ
 	return isRunning, endedAt
 }
 
-func (t Tools) readSeriesChanges(ctx context.Context, series approval.Request) (changed []tablerows.ChangedTable, err error) {
-	_, err = t.Statements.RunReadOnly(ctx, series.Target.Database, tablerows.StoreResult(&changed, seriesUndoTable(series).ReadSeriesChanges))
+func (t Tools) readSeriesChanges(ctx context.Context, series approval.Request) (changed []edit.ChangedTable, err error) {
+	_, err = t.Statements.RunReadOnly(ctx, series.Target.Database, edit.StoreResult(&changed, seriesUndoTable(series).ReadSeriesChanges))
 	return changed, err
 }
 
-func (s seriesPlan) describeChanges(changed []tablerows.ChangedTable) string {
-	text := fmt.Sprintf("%d of %s changed", tablerows.SumChangedRows(changed), answer.FormatGroupedCount(s.Rows, "row"))
-	names := ops.Map(changed, func(t tablerows.ChangedTable) string {
+func (s seriesPlan) describeChanges(changed []edit.ChangedTable) string {
+	text := fmt.Sprintf("%d of %s changed", edit.SumChangedRows(changed), answer.FormatGroupedCount(s.Rows, "row"))
+	names := ops.Map(changed, func(t edit.ChangedTable) string {
 		return fmt.Sprintf("%s: %d", formatTableName(t.Table), t.Rows)
 	})
 	if len(names) > 0 {
@@ -185,7 +185,7 @@ func (t Tools) summarizeSeries(ctx context.Context, request approval.Request, pl
 	view.Short = answer.NewShort(view.Severity, "The series has ended")
 	view.Short.Lead = view.Lead
 	if err == nil {
-		view.Short.Title = "The series changed " + answer.FormatGroupedCount(tablerows.SumChangedRows(changed), "row")
+		view.Short.Title = "The series changed " + answer.FormatGroupedCount(edit.SumChangedRows(changed), "row")
 		view.Short.Lead = answer.JoinTexts(" ", describeRowsByTable(changed),
 			answer.Textf("It ran on %v.", answer.StrongSpan(answer.ShortName(plan.Alias))), answer.PlainText(reason))
 	}
@@ -203,7 +203,7 @@ func (t Tools) inspectOrphanedSeries(ctx context.Context, request approval.Reque
 }
 
 // checkFitsSeries returns an error unless a series covers a statement.
-func (t Tools) checkFitsSeries(ctx context.Context, wanted wantedStatement, effects []tablerows.StatementEffect, isSevere bool) error {
+func (t Tools) checkFitsSeries(ctx context.Context, wanted wantedStatement, effects []edit.StatementEffect, isSevere bool) error {
 	series, plan, err := t.findOpenSeries(ctx, wanted.series, wanted.target)
 	if err != nil {
 		return err

@@ -9,8 +9,8 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // seriesPlan is what people approve for a series of statements.
@@ -28,12 +28,12 @@ type requestedSeries struct {
 	target ops.Target
 }
 
-func (s seriesPlan) limits() tablerows.SeriesLimits {
-	return tablerows.SeriesLimits{Tables: s.Tables, Rows: s.Rows}
+func (s seriesPlan) limits() edit.SeriesLimits {
+	return edit.SeriesLimits{Tables: s.Tables, Rows: s.Rows}
 }
 
-func seriesUndoTable(series approval.Request) tablerows.UndoTable {
-	return tablerows.UndoTable{Request: int64(series.ID), RequestedAt: series.RequestedAt}
+func seriesUndoTable(series approval.Request) edit.UndoTable {
+	return edit.UndoTable{Request: int64(series.ID), RequestedAt: series.RequestedAt}
 }
 
 // findOpenSeries returns a series that still allows statements on a database.

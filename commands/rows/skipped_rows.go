@@ -6,16 +6,16 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/rows/edit"
 )
 
 // describeSkippedRows says why rows cannot be restored. The causes come first, and one last line has the rows that
 // only depend on other skipped rows.
-func describeSkippedRows(skipped []tablerows.SkippedRows) []answer.Text {
-	var conflicts, orphans, dependent []tablerows.SkippedRows
+func describeSkippedRows(skipped []edit.SkippedRows) []answer.Text {
+	var conflicts, orphans, dependent []edit.SkippedRows
 	for i, rows := range skipped {
 		others := slices.Concat(skipped[:i], skipped[i+1:])
-		isParent := func(other tablerows.SkippedRows) bool { return other.Table == rows.MissingParent }
+		isParent := func(other edit.SkippedRows) bool { return other.Table == rows.MissingParent }
 
 		switch {
 		case rows.MissingParent == "":
@@ -36,9 +36,9 @@ func describeSkippedRows(skipped []tablerows.SkippedRows) []answer.Text {
 	return append(ops.Map(causes, explainSkippedRows), answer.Textf(text, joinRowCounts(sumByTable(dependent))))
 }
 
-func sumByTable(skipped []tablerows.SkippedRows) (tables []tablerows.ChangedTable) {
+func sumByTable(skipped []edit.SkippedRows) (tables []edit.ChangedTable) {
 	for _, rows := range skipped {
-		i := slices.IndexFunc(tables, func(t tablerows.ChangedTable) bool { return t.Table == rows.Table })
+		i := slices.IndexFunc(tables, func(t edit.ChangedTable) bool { return t.Table == rows.Table })
 		if i < 0 {
 			tables = append(tables, rows.ChangedTable)
 		} else {
@@ -48,8 +48,8 @@ func sumByTable(skipped []tablerows.SkippedRows) (tables []tablerows.ChangedTabl
 	return tables
 }
 
-func explainSkippedRows(s tablerows.SkippedRows) answer.Text {
-	rows := joinRowCounts([]tablerows.ChangedTable{s.ChangedTable})
+func explainSkippedRows(s edit.SkippedRows) answer.Text {
+	rows := joinRowCounts([]edit.ChangedTable{s.ChangedTable})
 	their := ops.Plural(int(s.Rows), "its", "their")
 
 	switch {
@@ -69,16 +69,16 @@ func explainSkippedRows(s tablerows.SkippedRows) answer.Text {
 }
 
 // skippedRowsSection is nil if no rows are skipped.
-func skippedRowsSection(skipped []tablerows.SkippedRows) *answer.Section {
+func skippedRowsSection(skipped []edit.SkippedRows) *answer.Section {
 	return newSentenceSection("not_restored", "Not restored", ops.Warning, describeSkippedRows(skipped))
 }
 
 // nothingRestorableError is for rows that differ, but all of which dbbot would skip.
-func nothingRestorableError(skipped []tablerows.SkippedRows) *ops.Error {
+func nothingRestorableError(skipped []edit.SkippedRows) *ops.Error {
 	lines := answer.FormatTexts(describeSkippedRows(skipped))
 
 	advice := "First restore the missing rows."
-	if slices.ContainsFunc(skipped, func(s tablerows.SkippedRows) bool { return s.MissingParent == "" }) {
+	if slices.ContainsFunc(skipped, func(s edit.SkippedRows) bool { return s.MissingParent == "" }) {
 		advice = "First change the rows that have the unique values."
 	}
 	return &ops.Error{

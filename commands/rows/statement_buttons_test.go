@@ -9,8 +9,8 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/rows"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/policy"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/rules/policy"
 )
 
 // Every recommended statement has a button, or a note says why not.
@@ -18,7 +18,7 @@ func TestRecommendedSQLGetsRunButtonOrNoteWhyNot(t *testing.T) {
 	t.Parallel()
 	rules := policy.Policy{Entries: []policy.Entry{{Environments: []string{"production"}, Run: policy.StatementKinds{"upkeep"}}}}
 	tools := rows.Tools{Statements: stubStatementRunner{}, Policy: rules, Databases: map[string]command.Database{
-		"orders": {Migrations: migrate.Folder{Tool: migrate.Prisma, Dir: "prisma/migrations"}},
+		"orders": {Migrations: planner.Folder{Tool: planner.Prisma, Dir: "prisma/migrations"}},
 	}}
 	table := answer.Table{Columns: []answer.Column{{Name: "statement"}}}
 	for _, index := range []string{"a", "b", "c", "d", "e"} {

@@ -11,15 +11,15 @@ import (
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/migrator"
-	"github.com/dbbot/dbbot/ops/policy"
-	"github.com/dbbot/dbbot/ops/query"
-	"github.com/dbbot/dbbot/ops/tablerows"
-	"github.com/dbbot/dbbot/ops/task"
-	"github.com/dbbot/dbbot/ops/toolhistory"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/runner"
+	"github.com/dbbot/dbbot/ops/pg/toolhistory"
+	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/query"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/policy"
+	"github.com/dbbot/dbbot/ops/rules/task"
 )
 
 const maxSQLRunes = 300 // of SQL inside a sentence
@@ -60,19 +60,19 @@ type RecoveryPointTaker interface {
 // wrap ops.ErrUnavailable or ops.ErrOutcomeUnclear.
 type StatementRunner interface {
 	// RunReadOnly calls read in a read-only transaction.
-	RunReadOnly(ctx context.Context, database string, read tablerows.TxFunc) (apply.Server, error)
+	RunReadOnly(ctx context.Context, database string, read edit.TxFunc) (apply.Server, error)
 	// ConnectToCopy connects to a copy of the database that /db restore has made. host is empty if the copy is on the same server.
-	ConnectToCopy(ctx context.Context, database, name, host string) (tablerows.CopyConnection, error)
-	ReadHistoryOfCopy(ctx context.Context, database string, copied tablerows.CopyConnection) (migrate.History, error)
+	ConnectToCopy(ctx context.Context, database, name, host string) (edit.CopyConnection, error)
+	ReadHistoryOfCopy(ctx context.Context, database string, copied edit.CopyConnection) (planner.History, error)
 	ReadLiveAndCopiedHistories(
-		ctx context.Context, database string, copied tablerows.CopyConnection,
+		ctx context.Context, database string, copied edit.CopyConnection,
 	) (live, earlier toolhistory.State, err error)
-	NewSession(database string) migrator.Session
+	NewSession(database string) runner.Session
 	migrations.TableWaiter
-	RunSteps(ctx context.Context, run migrator.Run) (apply.Report, error)
+	RunSteps(ctx context.Context, run runner.Run) (apply.Report, error)
 	RunBatches(
-		ctx context.Context, run migrator.Run, batches tablerows.BatchRun, remainingBytes func(passedKeys int64) int64,
-	) (migrator.BatchResult, error)
+		ctx context.Context, run runner.Run, batches edit.BatchRun, remainingBytes func(passedKeys int64) int64,
+	) (runner.BatchResult, error)
 	DescribeShortage(ctx context.Context, database string, bytes int64) (string, error)
 	InspectOrphanedRun(ctx context.Context, database string, request approval.Request, steps int) (apply.OrphanedRun, error)
 }

@@ -9,15 +9,15 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // UndoRowChangeCommand restores the rows that a request has changed or deleted.
 func UndoRowChangeCommand(t Tools) command.Command {
 	change := newRowChange(t, command.UndoInfo, func(v command.Values) (rowChangePlan, ops.Target, error) {
 		request, _ := v.Number("request")
-		target, undoTable := v.Databases()[0], tablerows.UndoTable{Request: int64(request)}
+		target, undoTable := v.Databases()[0], edit.UndoTable{Request: int64(request)}
 		return rowChangePlan{Alias: target.Database, UndoTable: undoTable, IncludeChanged: v.Word(command.IncludeChangedFlag) != ""}, target, nil
 	}, t.planUndo)
 	change.Redirect = t.redirectToMigrateDown
@@ -63,8 +63,8 @@ func (t Tools) planUndo(ctx context.Context, plan rowChangePlan) (planned comman
 	}
 
 	plan.UndoTable.RequestedAt = request.RequestedAt.UTC()
-	var preview tablerows.UndoPreview
-	server, err := t.Statements.RunReadOnly(ctx, plan.Alias, tablerows.StoreResult(&preview, plan.UndoTable.PreviewUndo(plan.IncludeChanged)))
+	var preview edit.UndoPreview
+	server, err := t.Statements.RunReadOnly(ctx, plan.Alias, edit.StoreResult(&preview, plan.UndoTable.PreviewUndo(plan.IncludeChanged)))
 	if err != nil {
 		return planned, err
 	}
@@ -80,7 +80,7 @@ func (t Tools) planUndo(ctx context.Context, plan rowChangePlan) (planned comman
 	return planned, nil
 }
 
-func nothingToUndoError(request approval.Request, preview tablerows.UndoPreview) error {
+func nothingToUndoError(request approval.Request, preview edit.UndoPreview) error {
 	switch {
 	case len(preview.Skipped) > 0:
 		return nothingRestorableError(preview.Skipped)
@@ -104,8 +104,8 @@ func nothingToUndoError(request approval.Request, preview tablerows.UndoPreview)
 	}
 }
 
-func (r rowChangePlan) undoView(request approval.Request, preview tablerows.UndoPreview) answer.View {
-	rows, tables := tablerows.SumChangedRows(preview.Tables), namesOfTables(preview.Tables)
+func (r rowChangePlan) undoView(request approval.Request, preview edit.UndoPreview) answer.View {
+	rows, tables := edit.SumChangedRows(preview.Tables), namesOfTables(preview.Tables)
 	count, returns := answer.FormatGroupedCount(rows, "row"), ops.Plural(int(rows), "returns", "return")
 	call := ops.Printable(command.FormatRequestLine(request), maxSQLRunes)
 	view := answer.View{
@@ -134,7 +134,7 @@ func (r rowChangePlan) undoView(request approval.Request, preview tablerows.Undo
 }
 
 // changedSinceSection is nil if nobody has changed the values of the request since.
-func (r rowChangePlan) changedSinceSection(later tablerows.LaterChanges) *answer.Section {
+func (r rowChangePlan) changedSinceSection(later edit.LaterChanges) *answer.Section {
 	var lines []answer.Text
 	switch {
 	case len(later.ChangedSince) == 0:
@@ -150,13 +150,13 @@ func (r rowChangePlan) changedSinceSection(later tablerows.LaterChanges) *answer
 }
 
 // describeChangedValues returns "2 rows of users (plan and credits)".
-func describeChangedValues(later tablerows.LaterChanges) answer.Text {
+func describeChangedValues(later edit.LaterChanges) answer.Text {
 	if len(later.ChangedColumns) == 0 {
 		return joinRowCounts(later.ChangedSince)
 	}
 	return answer.Textf("%v (%v)", joinRowCounts(later.ChangedSince), joinLiteralNames(later.ChangedColumns))
 }
 
-func describeDeletedSince(tables []tablerows.ChangedTable) answer.Text {
+func describeDeletedSince(tables []edit.ChangedTable) answer.Text {
 	return answer.Textf("Others have deleted %v since, which Undo does not bring back.", joinRowCounts(tables))
 }

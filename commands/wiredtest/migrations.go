@@ -6,7 +6,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/commandtest"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 )
 
 // MigrationFixture is a project with the tools that work on it.
@@ -23,7 +23,7 @@ func NewProjectTools(project *commandtest.Project) Tools {
 	}
 }
 
-func NewMigrationFixture(t testing.TB, tool migrate.Tool, files map[string]string) *MigrationFixture {
+func NewMigrationFixture(t testing.TB, tool planner.Tool, files map[string]string) *MigrationFixture {
 	t.Helper()
 	project := commandtest.NewProject(t, tool, files)
 	return &MigrationFixture{Project: project, Tools: NewProjectTools(project)}

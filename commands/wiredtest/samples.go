@@ -10,7 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/overview"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup/service"
-	"github.com/dbbot/dbbot/ops/redis"
+	"github.com/dbbot/dbbot/ops/status/redis"
 )
 
 // StatusTools has three databases: one without problems, one with problems, and one that is down.

@@ -2,7 +2,8 @@
 // and when the next one is due. Read backup.go first, then manifest.go.
 //
 // The package reads and writes only through a Store. The packages below it take backups (dump), store them (store),
-// find them (catalogue), count their contents (inventory) and restore them (restore).
+// find them (catalogue), count their contents (inventory) and restore them (restore). Package loss follows lost data.
+// To see how they work together, begin with package service, which Slack and the terminal call.
 package backup
 
 import (
@@ -13,7 +14,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/loss"
+	"github.com/dbbot/dbbot/ops/backup/loss"
 )
 
 // ID identifies a backup. It contains the database and the start time in UTC: "orders-20261123-030000-7f3a".

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/loss"
+	"github.com/dbbot/dbbot/ops/backup/loss"
 )
 
 // maxComparedBackups is how many verified backups say what is usual.

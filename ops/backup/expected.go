@@ -3,7 +3,7 @@ package backup
 import (
 	"time"
 
-	"github.com/dbbot/dbbot/ops/loss"
+	"github.com/dbbot/dbbot/ops/backup/loss"
 )
 
 // ExpectedChangesFile lies beside the folders of a database's backups, because it must outlast them.

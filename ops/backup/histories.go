@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
-	"github.com/dbbot/dbbot/ops/toolhistory"
+	"github.com/dbbot/dbbot/ops/pg/catalog/ownership"
+	"github.com/dbbot/dbbot/ops/pg/toolhistory"
 )
 
 // IsRecord reports whether a migration tool or dbbot records migrations in a table of the backup, or of its database.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/dbbot/dbbot/ops/pg/toolhistory"
 	"github.com/dbbot/dbbot/ops/testkit"
-	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 func TestManifestWithoutHistoriesStillCountsLaterMigrations(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/loss"
+	"github.com/dbbot/dbbot/ops/backup/loss"
 )
 
 // LatestRestorable returns the backup that "latest" means in a restore: the newest one that did not fail its

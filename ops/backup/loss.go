@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/loss"
+	"github.com/dbbot/dbbot/ops/backup/loss"
 )
 
 // EndedLossTTL is how long the backup from before a loss stays after the loss has ended. People may notice only at the

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dbbot/dbbot/ops/loss"
+	"github.com/dbbot/dbbot/ops/backup/loss"
 )
 
 // deleteAfter returns requests that follow a backup. Negative rows return, and 0 stands for a replaced database.

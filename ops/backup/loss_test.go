@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/loss"
+	"github.com/dbbot/dbbot/ops/backup/loss"
 )
 
 // describeLostTables returns a text like "orders went from 500 rows to 0", which is empty without tables.

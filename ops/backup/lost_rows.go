@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
-	"github.com/dbbot/dbbot/ops/loss"
+	"github.com/dbbot/dbbot/ops/backup/loss"
+	"github.com/dbbot/dbbot/ops/pg/catalog/ownership"
 )
 
 // LiveTable is a table of the live database, with its present number of rows.

@@ -3,7 +3,7 @@ package backup
 import (
 	"cmp"
 
-	"github.com/dbbot/dbbot/ops/loss"
+	"github.com/dbbot/dbbot/ops/backup/loss"
 )
 
 // renames has the new names of tables by their old ones. A partition stands for its root.

@@ -23,14 +23,14 @@ import (
 	"github.com/dbbot/dbbot/commands/overview"
 	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup/service"
-	"github.com/dbbot/dbbot/ops/coordination"
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/postgres/scratchserver"
-	"github.com/dbbot/dbbot/ops/redis"
-	"github.com/dbbot/dbbot/ops/review/rehearse"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
+	"github.com/dbbot/dbbot/ops/pg/scratchserver"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/state/coordination"
+	"github.com/dbbot/dbbot/ops/state/storage"
+	"github.com/dbbot/dbbot/ops/status/postgres"
+	"github.com/dbbot/dbbot/ops/status/redis"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
@@ -216,7 +216,7 @@ func (a *App) newHealthMonitor(cfg config.Config) *clock.HealthMonitor {
 // that does not run.
 func (a *App) findChangesBlockedReason() *ops.Error {
 	_, err := a.State.CurrentStore()
-	if reason, ok := errors.AsType[*ops.Error](err); ok && errors.Is(reason, statedb.ErrWrongAuditKey) {
+	if reason, ok := errors.AsType[*ops.Error](err); ok && errors.Is(reason, storage.ErrWrongAuditKey) {
 		return reason
 	}
 	return a.State.OwnServerDownReason()

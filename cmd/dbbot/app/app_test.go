@@ -10,7 +10,7 @@ import (
 	"github.com/dbbot/dbbot/bot/slack"
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
-	"github.com/dbbot/dbbot/ops/migrate/history"
+	"github.com/dbbot/dbbot/ops/migrations/history"
 )
 
 func newTestApp(t *testing.T, text string, withSlack bool) (*App, config.Config) {

@@ -10,11 +10,11 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/coordination"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/pg/connect"
 	"github.com/dbbot/dbbot/ops/platform/sentry"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/state/coordination"
 )
 
 // credentialTimeout leaves a suspended database the time to wake up.
@@ -140,7 +140,7 @@ func (a *App) tryRedis(ctx context.Context, url ops.Secret) error {
 }
 
 // tryRepository does not accept the last known folder, which the old token has read.
-func tryRepository(folder migrate.Folder) error {
+func tryRepository(folder planner.Folder) error {
 	_, commit, err := folder.Repository.ReadFolderOrLastKnown(folder.Dir, "", credentialTimeout)
 	if err == nil && commit.UnreachableReason != "" {
 		return &ops.Error{Message: commit.UnreachableReason}

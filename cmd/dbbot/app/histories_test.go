@@ -6,11 +6,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/pg/toolhistory"
+	"github.com/dbbot/dbbot/ops/status/problem"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/historytest"
-	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 // historyTeam uses one migration tool. Its migrations are numbered by days.
@@ -18,7 +18,7 @@ type historyTeam struct {
 	*world
 
 	watchedTool toolhistory.Tool // zero if dbbot runs the tool
-	runTool     migrate.Tool
+	runTool     planner.Tool
 }
 
 func (h *historyTeam) begin(t *testing.T) {
@@ -54,7 +54,7 @@ const approvedDestroyRule = "destroy: {allow: [engineers], approve: {by: [leads]
 
 func (h *historyTeam) writeMigration(day int, sql string) {
 	at := time.Date(2026, 1, day, 0, 0, 0, 0, time.UTC)
-	path := migrate.MigrationSet{Tool: h.runTool}.NewMigrationPath("", fmt.Sprint("step", day), at)
+	path := planner.MigrationSet{Tool: h.runTool}.NewMigrationPath("", fmt.Sprint("step", day), at)
 	h.shop.WriteFile(h.t, path, h.runTool.FormatMigration(sql))
 }
 
@@ -94,8 +94,8 @@ func TestEachToolWorksWithEachUserOfAHistory(t *testing.T) {
 	for _, tool := range toolhistory.Tools {
 		teams["watched "+tool.Name+" "+tool.Table] = &historyTeam{watchedTool: tool}
 	}
-	for _, tool := range migrate.ListToolNames() {
-		teams["run "+tool] = &historyTeam{runTool: migrate.Tool(tool)}
+	for _, tool := range planner.ListToolNames() {
+		teams["run "+tool] = &historyTeam{runTool: planner.Tool(tool)}
 	}
 
 	for name, h := range teams {

@@ -3,7 +3,7 @@ package app
 import (
 	"testing"
 
-	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/status/problem"
 	"github.com/dbbot/dbbot/ops/testkit"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/status/problem"
 	"github.com/dbbot/dbbot/ops/testkit"
 )
 
@@ -103,7 +103,7 @@ func TestApprovalOfARestoreDoesNotCoverALaterMigration(t *testing.T) {
 func TestPartialCopyNamesAnOlderFileThatWasMergedLater(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
-	h := &historyTeam{runTool: migrate.Dbmate}
+	h := &historyTeam{runTool: planner.Dbmate}
 	h.begin(t)
 	h.migrate(5, "CREATE TABLE newer ();")
 	id := h.createBackup()

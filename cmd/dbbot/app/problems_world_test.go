@@ -23,10 +23,10 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
-	"github.com/dbbot/dbbot/ops/postgres/privateserver"
-	"github.com/dbbot/dbbot/ops/problem"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/pg/privateserver"
+	"github.com/dbbot/dbbot/ops/state/storage"
+	"github.com/dbbot/dbbot/ops/status/alarm"
+	"github.com/dbbot/dbbot/ops/status/problem"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
@@ -199,7 +199,7 @@ func (w *world) runChecks() {
 	}
 }
 
-func skipAlarmDelays(state alarm.State, now time.Time) statedb.AlarmUpdate {
+func skipAlarmDelays(state alarm.State, now time.Time) storage.AlarmUpdate {
 	longAgo := now.Add(-time.Hour)
 	for i := range state.Pending {
 		state.Pending[i].FirstSeenAt = longAgo
@@ -216,7 +216,7 @@ func skipAlarmDelays(state alarm.State, now time.Time) statedb.AlarmUpdate {
 			}
 		}
 	}
-	return statedb.AlarmUpdate{State: state}
+	return storage.AlarmUpdate{State: state}
 }
 
 func (w *world) hasAlarm() bool {

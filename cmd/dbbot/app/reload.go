@@ -8,7 +8,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/amazon"
+	"github.com/dbbot/dbbot/ops/pg/amazon"
 )
 
 // waitForValidSettings loads and checks the settings after each signal, and returns the first valid ones as soon as no

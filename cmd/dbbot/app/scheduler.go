@@ -15,9 +15,9 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/platform/token"
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/problem"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/state/storage"
+	"github.com/dbbot/dbbot/ops/status/postgres"
+	"github.com/dbbot/dbbot/ops/status/problem"
 )
 
 // newScheduler creates the part of dbbot that works without a request: it checks the databases, backups and releases regularly.
@@ -115,7 +115,7 @@ func (a *App) reportUnreachableDatabases(ctx context.Context) {
 		return
 	}
 	for ops.Sleep(ctx, a.Health.PingInterval) {
-		a.Scheduler.RaiseAlarmsOrPostStateDBOutage(statedb.WithBackgroundPool(ctx), a.Health.UnreachableDatabases())
+		a.Scheduler.RaiseAlarmsOrPostStateDBOutage(storage.WithBackgroundPool(ctx), a.Health.UnreachableDatabases())
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 )
 
 // trial answers a question without a configuration file, from the address and the migrations of the project in whose
@@ -25,9 +25,9 @@ type trial struct {
 	process  *terminal.Process
 	question string
 
-	findFolders func() ([]migrate.Folder, error) // searches only once
+	findFolders func() ([]planner.Folder, error) // searches only once
 	commandPath string                           // set by newApp; empty if dbbot does not understand the question
-	folder      migrate.Folder                   // set by newApp for a question about migrations
+	folder      planner.Folder                   // set by newApp for a question about migrations
 }
 
 func newTrial(flags AskCommand, p *terminal.Process, question string) *trial {
@@ -89,13 +89,13 @@ func (t *trial) loadConfig(address project.Address) (config.Config, error) {
 
 func (t *trial) usesOtherTool() bool {
 	_, err := t.findFolders()
-	_, isOtherTool := errors.AsType[migrate.OtherToolError](err)
+	_, isOtherTool := errors.AsType[planner.OtherToolError](err)
 	return isOtherTool
 }
 
 func (t *trial) usesNamedOtherTool() bool {
 	_, err := t.findFolders()
-	otherTool, _ := errors.AsType[migrate.OtherToolError](err)
+	otherTool, _ := errors.AsType[planner.OtherToolError](err)
 	return otherTool.IsNamed
 }
 
@@ -121,7 +121,7 @@ func (t *trial) findCommandPath(database string) string {
 	return call.Path
 }
 
-func (t *trial) withMigrations(cfg config.Config, folder migrate.Folder) config.Config {
+func (t *trial) withMigrations(cfg config.Config, folder planner.Folder) config.Config {
 	d := cfg.Databases[0]
 	d.Migrations = &config.Migrations{
 		Tool: folder.Tool, Dir: folder.Dir, Table: folder.Table,
@@ -133,7 +133,7 @@ func (t *trial) withMigrations(cfg config.Config, folder migrate.Folder) config.
 	return cfg
 }
 
-func (t *trial) findOnlyFolder() (none migrate.Folder, _ error) {
+func (t *trial) findOnlyFolder() (none planner.Folder, _ error) {
 	folders, err := t.findFolders()
 	explained, _ := errors.AsType[*ops.Error](err)
 

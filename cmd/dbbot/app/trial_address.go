@@ -8,8 +8,8 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/project"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/pg/connect"
 )
 
 // errNoAddress is the cause of an error that says that the project has no usable address of a database.
@@ -61,7 +61,7 @@ func newSeveralAddressesError(addresses []project.Address) error {
 	return terminal.NewUsageError(message, strings.Join(append(lines, advice), hintIndent))
 }
 
-func (t *trial) newMissingAddressError(folders []migrate.Folder) error {
+func (t *trial) newMissingAddressError(folders []planner.Folder) error {
 	if len(folders) == 0 && !t.usesOtherTool() { // this may be no project at all
 		return config.Faults{config.MissingDatabaseFault()}
 	}

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 )
 
 func TestStandardFolderIsPreferredOnlyToFoldersBesideIt(t *testing.T) {
@@ -22,7 +22,7 @@ func TestStandardFolderIsPreferredOnlyToFoldersBesideIt(t *testing.T) {
 		"migrations migrations_old services/billing/sql": "",
 		"sql sql_old": "",
 	} {
-		folders := ops.Map(strings.Fields(dirs), func(dir string) migrate.Folder { return migrate.Folder{Dir: dir} })
+		folders := ops.Map(strings.Fields(dirs), func(dir string) planner.Folder { return planner.Folder{Dir: dir} })
 		var got string
 		if left := preferStandardFolder(folders); len(left) == 1 {
 			got = left[0].Dir
@@ -32,7 +32,7 @@ func TestStandardFolderIsPreferredOnlyToFoldersBesideIt(t *testing.T) {
 		}
 	}
 
-	twoTools := []migrate.Folder{{Dir: "drizzle", Tool: migrate.Drizzle}, {Dir: "sql", Tool: migrate.GolangMigrate}}
+	twoTools := []planner.Folder{{Dir: "drizzle", Tool: planner.Drizzle}, {Dir: "sql", Tool: planner.GolangMigrate}}
 	if left := preferStandardFolder(twoTools); len(left) != 2 {
 		t.Errorf("folders = %v, want those of both tools", left)
 	}

@@ -12,9 +12,9 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/history"
-	"github.com/dbbot/dbbot/ops/toolhistory"
+	"github.com/dbbot/dbbot/ops/migrations/history"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/pg/toolhistory"
 )
 
 // If the project's files leave open which migrations belong to the database, a trial asks for its migration histories.
@@ -23,10 +23,10 @@ import (
 const historySearchTimeout = 20 * time.Second
 
 // tableVariables name the history in `.env`, for the tools whose history dbbot also recognizes by its columns.
-var tableVariables = map[migrate.Tool]string{migrate.Goose: "GOOSE_TABLE", migrate.Dbmate: "DBMATE_MIGRATIONS_TABLE"}
+var tableVariables = map[planner.Tool]string{planner.Goose: "GOOSE_TABLE", planner.Dbmate: "DBMATE_MIGRATIONS_TABLE"}
 
 // chooseFolder returns the migrations of the database. The explanation has a line for each choice that dbbot has made.
-func (t *trial) chooseFolder(ctx context.Context, cfg config.Config) (_ migrate.Folder, explanation string, _ error) {
+func (t *trial) chooseFolder(ctx context.Context, cfg config.Config) (_ planner.Folder, explanation string, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, historySearchTimeout)
 	defer cancel()
 
@@ -49,9 +49,9 @@ func (t *trial) chooseFolder(ctx context.Context, cfg config.Config) (_ migrate.
 // findFolderByHistory returns searchErr if the database adds nothing to it.
 func (t *trial) findFolderByHistory(
 	ctx context.Context, cfg config.Config, searchErr error,
-) (none migrate.Folder, _ error) {
+) (none planner.Folder, _ error) {
 	folders, _ := t.findFolders() // searchErr has the error
-	var used []migrate.Folder
+	var used []planner.Folder
 	for _, folder := range folders {
 		comparison, err := t.compareWithHistory(ctx, cfg, folder)
 		if err != nil {
@@ -93,7 +93,7 @@ type folderComparison struct {
 
 // compareWithHistory finds nothing for a folder that cannot be read, or if another tool has the name of its history.
 func (t *trial) compareWithHistory(
-	ctx context.Context, cfg config.Config, folder migrate.Folder,
+	ctx context.Context, cfg config.Config, folder planner.Folder,
 ) (none folderComparison, _ error) {
 	set, err := folder.Load()
 	if err != nil {
@@ -125,8 +125,8 @@ func (t *trial) compareWithHistory(
 
 // adoptRenamedHistory sets the folder's table if a flag or the application's code has given the history another name.
 func (t *trial) adoptRenamedHistory(
-	ctx context.Context, cfg config.Config, folder migrate.Folder,
-) (_ migrate.Folder, explanation string, _ error) {
+	ctx context.Context, cfg config.Config, folder planner.Folder,
+) (_ planner.Folder, explanation string, _ error) {
 	variable, canBeRenamed := tableVariables[folder.Tool]
 	if !canBeRenamed {
 		return folder, "", nil
@@ -164,9 +164,9 @@ func (t *trial) listUsedHistories(ctx context.Context, cfg config.Config) ([]too
 }
 
 // newMissingFilesError names the tools of a database that has run none of the folders.
-func newMissingFilesError(tables []toolhistory.Table, folders []migrate.Folder) error {
+func newMissingFilesError(tables []toolhistory.Table, folders []planner.Folder) error {
 	tools := toolhistory.State{Tables: tables}.ListTools()
-	message := migrate.OtherToolHistory{Tool: tables[0].Tool, Table: tables[0].Name}.Describe()
+	message := planner.OtherToolHistory{Tool: tables[0].Tool, Table: tables[0].Name}.Describe()
 	if len(tools) > 1 {
 		message = "This database has histories of " + strings.Join(tools, " and ") + "."
 	}
@@ -183,6 +183,6 @@ func newMissingFilesError(tables []toolhistory.Table, folders []migrate.Folder) 
 	return &ops.Error{
 		Message: message,
 		Hint:    "The status, backups and queries work without migrations.",
-		Cause:   errors.Join(terminal.ExitUnknown, migrate.OtherToolError{IsNamed: true}),
+		Cause:   errors.Join(terminal.ExitUnknown, planner.OtherToolError{IsNamed: true}),
 	}
 }

@@ -7,10 +7,10 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/pg/toolhistory"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
-	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 const (
@@ -120,7 +120,7 @@ func TestTrialSaysThatItCouldNotAskTheDatabase(t *testing.T) {
 func TestTrialPointsToTheApplicationsFolderIfDbbotMayRunItsTool(t *testing.T) {
 	for tool, want := range map[string]bool{"Prisma": true, "dbmate or Rails": true, "Rails": false} {
 		err := newMissingFilesError([]toolhistory.Table{{Tool: tool, Name: "public.history"}}, nil)
-		if isOtherTool := errors.As(err, &migrate.OtherToolError{}); isOtherTool == want {
+		if isOtherTool := errors.As(err, &planner.OtherToolError{}); isOtherTool == want {
 			t.Errorf("%s: got %v, want the advice to change the folder: %t", tool, err, want)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 )
 
 const initStep = "To review and approve migrations in Slack, run: dbbot init"
@@ -64,13 +64,13 @@ func explainPlanVerdict(verdict ops.Severity, plan answer.View) string {
 
 // printAfterError prints what dbbot can offer instead of the answer.
 func (t *trial) printAfterError(ctx context.Context, err error) {
-	_, usesOtherTool := errors.AsType[migrate.OtherToolError](err)
+	_, usesOtherTool := errors.AsType[planner.OtherToolError](err)
 	switch {
 	case usesOtherTool:
 		fmt.Fprintln(t.process.Stderr, "\n"+terminal.FormatNextSteps(
 			"To see how the database is doing, run: dbbot ask status",
 			"To set up the status, backups and queries in Slack, run: dbbot init"))
-	case errors.Is(err, migrate.ErrNothingPending):
+	case errors.Is(err, planner.ErrNothingPending):
 		t.printNewestFiles(ctx, t.folder, "Nothing is pending.",
 			"Write a migration, and run this again before you apply it.", initStep)
 	case errors.Is(err, errNoAddress) && t.commandPath == command.MigratePlanInfo.Path:
@@ -87,7 +87,7 @@ func (t *trial) printAfterError(ctx context.Context, err error) {
 }
 
 // printNewestFiles shows what the linter finds. reason says why there is no plan.
-func (t *trial) printNewestFiles(ctx context.Context, folder migrate.Folder, reason string, nextSteps ...string) {
+func (t *trial) printNewestFiles(ctx context.Context, folder planner.Folder, reason string, nextSteps ...string) {
 	set, err := folder.Load()
 	if err != nil {
 		terminal.PrintError(t.process.Stderr, err)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/audit"
+	"github.com/dbbot/dbbot/ops/rules/audit"
 )
 
 // reportVariables records the applied variables and posts those that do not hold, as soon as the state database is open.

@@ -8,9 +8,9 @@ import (
 	"filippo.io/age"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
-	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 func TestKnownKeyEncryptsBackupInTerminal(t *testing.T) {

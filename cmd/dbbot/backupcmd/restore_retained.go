@@ -17,7 +17,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/restore/dbserver"
-	"github.com/dbbot/dbbot/ops/backup/restore/restorer"
+	"github.com/dbbot/dbbot/ops/backup/restore/procedure"
 	"github.com/dbbot/dbbot/ops/backup/service"
 )
 
@@ -47,7 +47,7 @@ func (r RestoreCommand) undoRestore(ctx context.Context, p *terminal.Process, da
 		return terminal.AdaptError(ctx, err)
 	}
 	progress := p.NewProgressPrinter()
-	report, err := restorer.UndoReplacement(ctx, server, retained.Name, progress.Update)
+	report, err := procedure.UndoReplacement(ctx, server, retained.Name, progress.Update)
 	progress.RemoveProgressLine()
 	for _, note := range slices.Concat(report.Notes, report.Leftovers) {
 		fmt.Fprintln(p.Stderr, " ", ops.Printable(note, terminal.MaxLineLength))

@@ -12,7 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup/restore/dbserver"
 	"github.com/dbbot/dbbot/ops/backup/service"
-	"github.com/dbbot/dbbot/ops/shell"
+	"github.com/dbbot/dbbot/ops/text/shell"
 )
 
 // lookupTimeout limits a question to a server or store before the preview. It includes a cold start.

@@ -22,7 +22,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/service"
-	"github.com/dbbot/dbbot/ops/postgres/scratchserver"
+	"github.com/dbbot/dbbot/ops/pg/scratchserver"
 )
 
 // backupStoreFlags identify a backup store: through the configuration file, or only by the store's URL, for an emergency in which

@@ -6,7 +6,7 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/hostvar"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 // checkBreakGlassWithAgents notes the one way in which an agent's change runs without a second person.

@@ -17,10 +17,10 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/state"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
-	"github.com/dbbot/dbbot/ops/endpoint"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/postgres/scratchserver"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/pg/catalog/ownership"
+	"github.com/dbbot/dbbot/ops/pg/scratchserver"
+	"github.com/dbbot/dbbot/ops/status/endpoint"
 )
 
 type Command struct {
@@ -306,14 +306,14 @@ func (ic installationChecker) checkConfigFile(_ context.Context, report checkRep
 	*report.findings = append(*report.findings, ic.Warnings()...)
 }
 
-func checkMigrationFiles(report checkReport, folder migrate.Folder) {
+func checkMigrationFiles(report checkReport, folder planner.Folder) {
 	if folder.Repository == nil {
 		if problem := terminal.ExplainUnreadableFolder(folder.Dir); problem != "" {
 			report.addCritical(problem, "Correct migrations.dir or the rights of the folder. The path is relative to the configuration file.")
 			return
 		}
 	}
-	if folder.Tool == migrate.Drizzle && folder.Repository == nil {
+	if folder.Tool == planner.Drizzle && folder.Repository == nil {
 		checkDrizzleConfig(report, folder.Dir)
 	}
 	set, err := folder.Load()
@@ -339,7 +339,7 @@ func checkMigrationFiles(report checkReport, folder migrate.Folder) {
 
 // checkDrizzleConfig warns before drizzle-kit push 1.0 drops dbbot's own schema.
 func checkDrizzleConfig(report checkReport, migrationsDir string) {
-	config, err := migrate.FindDrizzleConfig(migrationsDir)
+	config, err := planner.FindDrizzleConfig(migrationsDir)
 	if err == nil && config.Path != "" && !config.HasSchemaFilter {
 		report.addWarning("drizzle-kit push would drop the schema "+ownership.RecordSchema+
 			", in which dbbot records its migrations",

@@ -18,7 +18,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -204,7 +204,7 @@ func TestCheckReportsMigrationFilesThatToolIgnores(t *testing.T) {
 		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, nil, 0o600)); err != nil {
 			t.Fatal(err)
 		}
-		folder := migrate.Folder{Tool: migrate.GolangMigrate, Dir: dir}
+		folder := planner.Folder{Tool: planner.GolangMigrate, Dir: dir}
 		if text := formatFindings(collectFindings(t, func(_ context.Context, report checkReport) { checkMigrationFiles(report, folder) })); !strings.Contains(text, want) || strings.Contains(text, "golang-migrate migrations") != (want != "") {
 			t.Errorf("%s: want %q, got:\n%s", file, want, text)
 		}

@@ -16,16 +16,16 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/dump"
 	"github.com/dbbot/dbbot/ops/backup/service"
-	"github.com/dbbot/dbbot/ops/hostvar"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
-	"github.com/dbbot/dbbot/ops/postgres/scratchserver"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/pg/scratchserver"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/status/postgres"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 // The oldest and the newest major version that dbbot was tested with.
@@ -124,7 +124,7 @@ func (r roleAccess) reportReadingRoleRights(report checkReport) {
 }
 
 // checkMigrationAccess connects in the same way as a migration, and reports what would make the migration fail.
-func (ic installationChecker) checkMigrationAccess(ctx context.Context, report checkReport, d config.Database, folder migrate.Folder) {
+func (ic installationChecker) checkMigrationAccess(ctx context.Context, report checkReport, d config.Database, folder planner.Folder) {
 	options := services.NewMigrations(ic.Config, nil, nil, nil).ConnectionOptions(d.Name, approval.Request{})
 	conn, err := apply.Open(ctx, options)
 	if errors.Is(err, ops.ErrUnavailable) { // checkConnection reports it
@@ -159,7 +159,7 @@ func (ic installationChecker) checkMigrationAccess(ctx context.Context, report c
 	}
 }
 
-func checkHistoryFitsFolder(ctx context.Context, conn *apply.Conn, h migrate.History, folder migrate.Folder) (historySchema string, _ error) {
+func checkHistoryFitsFolder(ctx context.Context, conn *apply.Conn, h planner.History, folder planner.Folder) (historySchema string, _ error) {
 	set, err := folder.Load()
 	if err != nil { // checkMigrationFiles reports it
 		return conn.Server().Schema, nil
@@ -167,7 +167,7 @@ func checkHistoryFitsFolder(ctx context.Context, conn *apply.Conn, h migrate.His
 	if reason := set.CompareWith(h).UnknownReason; reason != nil {
 		return "", reason
 	}
-	if set.Tool != migrate.Prisma8 || len(set.Migrations) == 0 {
+	if set.Tool != planner.Prisma8 || len(set.Migrations) == 0 {
 		return conn.Server().Schema, nil
 	}
 

@@ -11,12 +11,12 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/git"
+	"github.com/dbbot/dbbot/ops/migrations/git"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/pg/scratchdb"
 	"github.com/dbbot/dbbot/ops/platform/neon"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
-	"github.com/dbbot/dbbot/ops/postgres/scratchdb"
 )
 
 // branchTimeout is for creating a branch and starting its compute.
@@ -124,7 +124,7 @@ func (lc *liveChecker) checkRepository(ctx context.Context, repository *git.Repo
 }
 
 // showMerger reports a failure as a warning, because dbbot works without knowing who merged.
-func (lc *liveChecker) showMerger(ctx context.Context, repository *git.Repository, commit migrate.Commit) {
+func (lc *liveChecker) showMerger(ctx context.Context, repository *git.Repository, commit planner.Commit) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 

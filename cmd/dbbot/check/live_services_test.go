@@ -13,8 +13,8 @@ import (
 	"github.com/dbbot/dbbot/bot/workspace"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/git"
+	"github.com/dbbot/dbbot/ops/migrations/git"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
@@ -110,7 +110,7 @@ func TestLiveCheckShowsMergerOrWhyItIsUnknown(t *testing.T) {
 		var output strings.Builder
 		checker := liveChecker{process: &terminal.Process{Stdout: &output}, ctx: t.Context()}
 		repository := git.New(git.Config{URL: github.URL + "/acme/shop.git", Token: token})
-		checker.showMerger(t.Context(), repository, migrate.Commit{ID: "0123456789", Branch: "main"})
+		checker.showMerger(t.Context(), repository, planner.Commit{ID: "0123456789", Branch: "main"})
 		if !strings.Contains(output.String(), want) || checker.hasCritical {
 			t.Errorf("output = %q, want %q and nothing critical", output.String(), want)
 		}

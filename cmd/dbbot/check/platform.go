@@ -16,7 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops/platform/sentry"
 	"github.com/dbbot/dbbot/ops/platform/statuspage"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
-	"github.com/dbbot/dbbot/ops/redis"
+	"github.com/dbbot/dbbot/ops/status/redis"
 )
 
 func (ic installationChecker) checkRedis(ctx context.Context, report checkReport) {

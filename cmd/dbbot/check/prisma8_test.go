@@ -7,7 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/prisma8test"
@@ -19,7 +19,7 @@ func TestCheckSaysWhyMigrationsOfPrisma8CannotRun(t *testing.T) {
 	p, admin := prisma8test.Project{TB: t, Dir: t.TempDir(), FormatVersion: 1}, clustertest.NewDatabase(t)
 	p.AddMigration("init", "", "a", prisma8test.Operation("SELECT 1"))
 	_, url := clustertest.NewRole(t, admin, "migrator", "")
-	d := config.Database{Name: "shop", URL: ops.Secret(url), Migrations: &config.Migrations{Tool: migrate.Prisma}}
+	d := config.Database{Name: "shop", URL: ops.Secret(url), Migrations: &config.Migrations{Tool: planner.Prisma}}
 	checker := installationChecker{config.Config{Databases: []config.Database{d}}}
 
 	for _, step := range []struct{ sql, want string }{
@@ -31,7 +31,7 @@ func TestCheckSaysWhyMigrationsOfPrisma8CannotRun(t *testing.T) {
 	} {
 		clustertest.Exec(t, admin, step.sql)
 		got := formatFindings(collectFindings(t, func(ctx context.Context, report checkReport) {
-			checker.checkMigrationAccess(ctx, report, d, migrate.Folder{Tool: migrate.Prisma, Dir: p.MigrationsDir()})
+			checker.checkMigrationAccess(ctx, report, d, planner.Folder{Tool: planner.Prisma, Dir: p.MigrationsDir()})
 		}))
 		if !strings.Contains(got, step.want) {
 			t.Errorf("got %s, want %q", got, step.want)

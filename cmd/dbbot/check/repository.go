@@ -6,13 +6,13 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/git"
+	"github.com/dbbot/dbbot/ops/migrations/git"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
 )
 
 // checkStatusesAndModels tries what releases need of a repository besides its migrations.
-func checkStatusesAndModels(ctx context.Context, report checkReport, d config.Database, folder migrate.Folder) {
+func checkStatusesAndModels(ctx context.Context, report checkReport, d config.Database, folder planner.Folder) {
 	repository, isInGit := folder.Repository.(*git.Repository)
 	if !isInGit {
 		return
@@ -24,7 +24,7 @@ func checkStatusesAndModels(ctx context.Context, report checkReport, d config.Da
 
 	set, err := folder.Load()
 	isUnread := err != nil || set.UnreachableReason() != "" // checkMigrationFiles reports that
-	if isUnread || set.Tool != migrate.Prisma {
+	if isUnread || set.Tool != planner.Prisma {
 		return
 	}
 	if columns, err := repository.ReadModels(ctx, folder.Dir, set.Commit.ID); err != nil {

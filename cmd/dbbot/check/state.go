@@ -10,10 +10,10 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/hostvar"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/rules/audit"
+	"github.com/dbbot/dbbot/ops/state/storage"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 
 	"github.com/jackc/pgx/v5"
 )
@@ -139,7 +139,7 @@ func (ic installationChecker) readStateDatabase(ctx context.Context, url ops.Sec
 	facts.IsPooled = !isDedicated
 	key, keyError := audit.NewKey(ic.Audit.Key) // without a valid key, dbbot refuses changes anyway
 	if facts.HasAudit && err == nil && keyError == nil {
-		err = statedb.CheckAuditKey(ctx, conn, key)
+		err = storage.CheckAuditKey(ctx, conn, key)
 	}
 	return facts, err
 }

@@ -9,8 +9,8 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/git"
+	"github.com/dbbot/dbbot/ops/migrations/git"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/platform/token"
 	"github.com/dbbot/dbbot/ops/testkit"
 )
@@ -46,7 +46,7 @@ func TestCachedMigrationsDoNotPassTheCheck(t *testing.T) {
 	shop.Commit(t, "Carts")
 
 	repository := git.New(git.Config{URL: shop.Repository})
-	folder := migrate.Folder{Tool: migrate.GolangMigrate, Dir: "db", Repository: repository}
+	folder := planner.Folder{Tool: planner.GolangMigrate, Dir: "db", Repository: repository}
 	check := func(_ context.Context, report checkReport) { checkMigrationFiles(report, folder) }
 	if got := formatFindings(collectFindings(t, check)); !strings.HasPrefix(got, "OK: 1 migration") {
 		t.Fatalf("got %q, want OK", got)

@@ -10,7 +10,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/platform/statuspage"
-	"github.com/dbbot/dbbot/ops/secrets"
+	"github.com/dbbot/dbbot/ops/text/secrets"
 )
 
 // ReleaseAfterMigrations is the value of release for applications whose code must not go live before its migrations have run.

@@ -16,11 +16,11 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/amazon"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/policy"
-	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/pg/amazon"
+	"github.com/dbbot/dbbot/ops/rules/policy"
+	"github.com/dbbot/dbbot/ops/status/postgres"
 )
 
 // DefaultFile is the configuration file that is read without --config, if it exists.
@@ -123,7 +123,7 @@ type AppSecret struct {
 
 // Migrations is a folder of migrations and their tool.
 type Migrations struct {
-	Tool         migrate.Tool `yaml:"tool"`          // one of migrate.ListToolNames
+	Tool         planner.Tool `yaml:"tool"`          // one of planner.ListToolNames
 	Dir          string       `yaml:"dir"`           // relative to the configuration file, or to the root of the repository
 	Table        string       `yaml:"table"`         // the tool's history table, as schema.name; default: the tool's own default
 	Rehearse     Rehearsal    `yaml:"rehearse"`      // run migrations in a scratch database before anybody approves them; rows: also on copied rows

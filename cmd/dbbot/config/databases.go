@@ -11,12 +11,12 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/git"
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/migrations/git"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/status/postgres"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 
 	"filippo.io/age"
 	"go.yaml.in/yaml/v4"
@@ -71,9 +71,9 @@ func (c *checker) checkDatabase(path string, d Database) {
 	c.checkColumnPatterns(path+".show", d.Show)
 	c.checkChannel(path+".channel", d.Channel)
 	if d.Migrations != nil {
-		c.requireOneOf(path+".migrations.tool", string(d.Migrations.Tool), migrate.ListToolNames()...)
+		c.requireOneOf(path+".migrations.tool", string(d.Migrations.Tool), planner.ListToolNames()...)
 		c.requireValue(path+".migrations.dir", d.Migrations.Dir, "Write the folder of the migrations.")
-		if _, err := migrate.ConfiguredHistoryTable(d.Migrations.Tool, "", d.Migrations.Table); err != nil {
+		if _, err := planner.ConfiguredHistoryTable(d.Migrations.Tool, "", d.Migrations.Table); err != nil {
 			c.addFault(path+".migrations.table", "is not the name of a table", "Write, for example, schema_migrations or public.schema_migrations.")
 		}
 		rehearsalURL := d.Migrations.RehearsalURL

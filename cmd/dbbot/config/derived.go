@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/history"
-	"github.com/dbbot/dbbot/ops/policy"
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/postgres/ask"
+	"github.com/dbbot/dbbot/ops/migrations/history"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/rules/policy"
+	"github.com/dbbot/dbbot/ops/status/postgres"
+	"github.com/dbbot/dbbot/ops/status/postgres/ask"
 )
 
 func (c Config) PostgresDatabases() (databases []postgres.Database) {
@@ -35,12 +35,12 @@ func (c Config) PostgresDatabases() (databases []postgres.Database) {
 }
 
 // historyTable is empty without migrations. If the table is invalid, migrate status reports it.
-func (d Database) historyTable() migrate.HistoryTable {
+func (d Database) historyTable() planner.HistoryTable {
 	if d.Migrations == nil {
-		return migrate.HistoryTable{}
+		return planner.HistoryTable{}
 	}
 
-	table, _ := migrate.ConfiguredHistoryTable(d.Migrations.Tool, cmp.Or(d.MigrateURL, d.URL), d.Migrations.Table)
+	table, _ := planner.ConfiguredHistoryTable(d.Migrations.Tool, cmp.Or(d.MigrateURL, d.URL), d.Migrations.Table)
 	return table
 }
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/pg/privateserver"
 )
 
 // UsesLocalCopies reports whether the backups before changes of a database go to a folder beside dbbot's own tables.

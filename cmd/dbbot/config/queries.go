@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/query"
+	"github.com/dbbot/dbbot/ops/rows/query"
 )
 
 func (c *checker) checkColumnPatterns(path string, patterns []string) {

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/pg/connect"
 )
 
 func TestVariableReferencesResolveLikeDockerCompose(t *testing.T) {

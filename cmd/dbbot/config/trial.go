@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/redis"
+	"github.com/dbbot/dbbot/ops/status/redis"
 )
 
 // UsesFile reports whether Load reads a configuration file, or refuses one with a wrong name.

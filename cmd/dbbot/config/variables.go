@@ -3,7 +3,7 @@ package config
 import (
 	"strings"
 
-	"github.com/dbbot/dbbot/ops/hostvar"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 // HasLeads reports whether a variable names the leads. With it, the variables of a host apply to the configuration.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/policy"
+	"github.com/dbbot/dbbot/ops/rules/policy"
 )
 
 func TestStateFolderInsideImageIsWarning(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
-	"github.com/dbbot/dbbot/ops/secrets"
+	"github.com/dbbot/dbbot/ops/text/secrets"
 )
 
 // Warnings returns problems with which dbbot starts, but which somebody should solve.

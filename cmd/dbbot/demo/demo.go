@@ -23,9 +23,9 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/postgres/privateserver"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/pg/privateserver"
+	"github.com/dbbot/dbbot/ops/state/storage"
 
 	"filippo.io/age"
 	"golang.org/x/sync/errgroup"
@@ -56,7 +56,7 @@ type Demo struct {
 	shop      *demoShop
 	slack     localSlack
 	agentsURL string
-	state     atomic.Pointer[statedb.Store] // nil until dbbot is ready
+	state     atomic.Pointer[storage.Store] // nil until dbbot is ready
 
 	pullRequestsURL string // empty without git
 }
@@ -139,7 +139,7 @@ func (c Command) startParts(ctx context.Context, d *Demo) error {
 	if err := c.ensurePostgresInstalled(ctx, d); err != nil {
 		return err
 	}
-	if err := d.startShop(ctx, c.Provider, migrate.Tool(c.Tool)); err != nil {
+	if err := d.startShop(ctx, c.Provider, planner.Tool(c.Tool)); err != nil {
 		return err
 	}
 	if err := d.startLocalSlack(page); err != nil {
@@ -219,7 +219,7 @@ func (d *Demo) removeOrphanedServers() {
 	}
 }
 
-func (d *Demo) startShop(ctx context.Context, provider string, tool migrate.Tool) error {
+func (d *Demo) startShop(ctx context.Context, provider string, tool planner.Tool) error {
 	s, err := startEmptyShopServer(ctx)
 	if err != nil {
 		return err

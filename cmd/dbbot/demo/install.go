@@ -6,7 +6,7 @@ import (
 	"os/exec"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/pg/privateserver"
 )
 
 func (c Command) ensurePostgresInstalled(ctx context.Context, d *Demo) error {

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/pg/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit"
 )
 
@@ -22,7 +22,7 @@ type shopRepository struct {
 
 func createShopRepository(t *testing.T) shopRepository {
 	t.Helper()
-	shop := &demoShop{cluster: &privateserver.Cluster{Dir: t.TempDir()}, tool: migrate.GolangMigrate}
+	shop := &demoShop{cluster: &privateserver.Cluster{Dir: t.TempDir()}, tool: planner.GolangMigrate}
 	d := &Demo{process: &terminal.Process{Stdout: io.Discard}}
 	if err := d.createRepository(t.Context(), shop); err != nil {
 		t.Fatal(err)

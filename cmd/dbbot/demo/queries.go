@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/dbbot/dbbot/ops/query"
+	"github.com/dbbot/dbbot/ops/rows/query"
 )
 
 // hiddenColumn is the column that no query can read: the e-mail addresses of the customers.

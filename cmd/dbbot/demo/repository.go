@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 )
 
 // shopCommit is a commit in the shop's repository.
@@ -166,7 +166,7 @@ func (d *demoShop) isMigrationMerged(number int) bool {
 
 // migrationPrefix returns the beginning of a migration's name. Prisma and Drizzle 1.0 begin with a time.
 func (d *demoShop) migrationPrefix(number int) string {
-	if d.tool == migrate.GolangMigrate {
+	if d.tool == planner.GolangMigrate {
 		return fmt.Sprintf("%06d", number)
 	}
 	return fmt.Sprintf("202601%02d000000", number)
@@ -181,7 +181,7 @@ func (d *demoShop) writeMigration(dir, name string, sql []byte) error {
 		return err
 	}
 	path := filepath.Join(dir, "migrations", name)
-	if d.tool != migrate.GolangMigrate {
+	if d.tool != planner.GolangMigrate {
 		title, isUp := strings.CutSuffix(title, ".up.sql")
 		title = strings.TrimSuffix(title, ".down.sql")
 		file := "down.sql"

@@ -16,10 +16,10 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/state"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
-	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/pg/privateserver"
 
 	gomigrate "github.com/golang-migrate/migrate/v4"
 	_ "github.com/golang-migrate/migrate/v4/database/pgx/v5" // the driver behind pgx5://
@@ -43,7 +43,7 @@ type demoShop struct {
 	queryRole         databaseRole // runs /db query: it reads only the columns that are not hidden
 	hasStatStatements bool         // true if pg_stat_statements is installed
 	EmulatedServices
-	tool          migrate.Tool
+	tool          planner.Tool
 	provider      string     // a key of providerAddresses, or none
 	isRewound     bool       // true if the provider's databases are in their state from the start of the demo
 	stateURL      ops.Secret // the database with dbbot's own tables
@@ -103,7 +103,7 @@ func (d *demoShop) createSampleData(ctx context.Context) (shop, reporting int, e
 	}{
 		{"creating the roles", func() error { return d.createRolesAndDatabases(ctx) }},
 		{fmt.Sprintf("applying the first %d migrations", initialMigrationCount), func() error {
-			if d.tool == migrate.GolangMigrate {
+			if d.tool == planner.GolangMigrate {
 				if err := d.applyFirstWithGolangMigrate(); err != nil {
 					return err
 				}
@@ -228,7 +228,7 @@ func (d *demoShop) applyInitialMigrations(ctx context.Context) error {
 	if err := d.copyEmbeddedMigrations(d.cluster.Dir, "00000[1-4]*"); err != nil {
 		return err
 	}
-	set, err := migrate.Folder{Tool: d.tool, Dir: filepath.Join(d.cluster.Dir, "migrations")}.Load()
+	set, err := planner.Folder{Tool: d.tool, Dir: filepath.Join(d.cluster.Dir, "migrations")}.Load()
 	if err != nil {
 		return err
 	}

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/audit"
+	"github.com/dbbot/dbbot/ops/state/storage"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -20,23 +20,23 @@ import (
 // notifies all instances.
 func BenchmarkApprovalsOnTwoInstances(b *testing.B) {
 	url := clustertest.Start(b, map[string]string{"fsync": "on"}).URL("postgres")
-	instances := []*statedb.Store{openInstanceStore(b, url), openInstanceStore(b, url)}
+	instances := []*storage.Store{openInstanceStore(b, url), openInstanceStore(b, url)}
 	for _, clickers := range []int{1, 16} {
 		b.Run(fmt.Sprintf("clickers=%d", clickers), func(b *testing.B) { benchmarkApprovals(b, instances, clickers) })
 	}
 }
 
 // openInstanceStore opens a store like serve, but without a queue that runs approved requests.
-func openInstanceStore(b *testing.B, url string) *statedb.Store {
+func openInstanceStore(b *testing.B, url string) *storage.Store {
 	b.Helper()
 	key, err := audit.NewKey(ops.Secret(strings.Repeat("only for tests. ", 4)))
 	if err != nil {
 		b.Fatal(err)
 	}
-	s, err := statedb.Open(b.Context(), statedb.Options{
+	s, err := storage.Open(b.Context(), storage.Options{
 		URL: ops.Secret(url), AuditKey: key, Version: "bench",
-		MessagesFor: func(m approval.Transition) []statedb.Message {
-			return []statedb.Message{{Key: m.After.ID.String() + string(m.Event), Kind: statedb.DirectMessage, Recipient: "U0ANA", Body: []byte(`{}`)}}
+		MessagesFor: func(m approval.Transition) []storage.Message {
+			return []storage.Message{{Key: m.After.ID.String() + string(m.Event), Kind: storage.DirectMessage, Recipient: "U0ANA", Body: []byte(`{}`)}}
 		},
 	})
 	if err != nil {
@@ -51,8 +51,8 @@ var (
 	leadVoter   = approval.Voter{ID: ops.PersonID{Team: "T0DEMO", User: "U0LEE"}, Name: "Lee", IsEntitled: true}
 )
 
-func benchmarkApprovals(b *testing.B, instances []*statedb.Store, clickers int) {
-	cards := make([]statedb.Message, b.N)
+func benchmarkApprovals(b *testing.B, instances []*storage.Store, clickers int) {
+	cards := make([]storage.Message, b.N)
 	for i := range cards {
 		cards[i] = createPostedCard(b, instances[0])
 	}
@@ -80,7 +80,7 @@ func benchmarkApprovals(b *testing.B, instances []*statedb.Store, clickers int) 
 }
 
 // createPostedCard creates a request and marks its card as posted.
-func createPostedCard(b *testing.B, s *statedb.Store) statedb.Message {
+func createPostedCard(b *testing.B, s *storage.Store) storage.Message {
 	b.Helper()
 	n := benchSeries.Add(1)
 	server, plan := approval.DatabaseIdentity{System: "7", Database: fmt.Sprint("d", n)}, []byte(`{}`)

@@ -15,8 +15,8 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -166,7 +166,7 @@ func (ts *twinStory) applyMigration(version int, m twinMigration) {
 
 // restoreRows returns the card or the question. It runs the plan of a card.
 func (ts *twinStory) restoreRows(copyURL, arguments string) (shown string, isRestored bool) {
-	folder := migrate.Folder{Tool: migrate.GolangMigrate, Dir: ts.dir}
+	folder := planner.Folder{Tool: planner.GolangMigrate, Dir: ts.dir}
 	d := config.Database{
 		Name: "shop", Environment: "staging", URL: ops.Secret(ts.liveURL),
 		Migrations: &config.Migrations{Tool: folder.Tool, Dir: folder.Dir},

@@ -15,9 +15,9 @@ import (
 	"github.com/dbbot/dbbot/commands/rows"
 	"github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/policy"
-	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/policy"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -43,8 +43,8 @@ type localCopyRunner struct {
 	copyURL string
 }
 
-func (l localCopyRunner) ConnectToCopy(context.Context, string, string, string) (tablerows.CopyConnection, error) {
-	return tablerows.CopyConnection{Conn: clustertest.Connect(l.t, l.copyURL)}, nil
+func (l localCopyRunner) ConnectToCopy(context.Context, string, string, string) (edit.CopyConnection, error) {
+	return edit.CopyConnection{Conn: clustertest.Connect(l.t, l.copyURL)}, nil
 }
 
 // newRowRunner has a live database and a copy, both with rowCardsSchemaSQL.

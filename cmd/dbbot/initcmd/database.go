@@ -12,11 +12,11 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/hostvar"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/rules/audit"
+	"github.com/dbbot/dbbot/ops/state/storage"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 
 	"github.com/jackc/pgx/v5"
 )
@@ -92,7 +92,7 @@ func (s *setupRun) configureDatabase(ctx context.Context) error {
 }
 
 // identifyDatabase finds or asks for an address. It belongs to a configured database, a moved one or a new one.
-func (s *setupRun) identifyDatabase(ctx context.Context, folder migrate.Folder) (d databaseSetup, err error) {
+func (s *setupRun) identifyDatabase(ctx context.Context, folder planner.Folder) (d databaseSetup, err error) {
 	d.ownerURL, d.owner, err = s.findOrAskForDatabaseAddress(ctx, folder.Dir)
 	if err != nil {
 		return d, err
@@ -121,7 +121,7 @@ func (s *setupRun) identifyDatabase(ctx context.Context, folder migrate.Folder) 
 
 // chooseMigrationsOfDatabase returns nil if it gets none.
 func (s *setupRun) chooseMigrationsOfDatabase(
-	ctx context.Context, d databaseSetup, folder migrate.Folder,
+	ctx context.Context, d databaseSetup, folder planner.Folder,
 ) (_ *config.Migrations, err error) {
 	wasAsked := s.needsMigrations()
 	s.wantsMigrations = d.isNew()
@@ -339,7 +339,7 @@ func (s *setupRun) readAskForOrCreateAuditKey(ctx context.Context, dsn ops.Secre
 		}
 		key, err := audit.NewKey(answer)
 		if err == nil {
-			err = statedb.CheckAuditKey(ctx, conn, key)
+			err = storage.CheckAuditKey(ctx, conn, key)
 		}
 		if err == nil {
 			return answer.Reveal(), nil

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/dbbot/dbbot/ops/hostvar"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 // feature is a part of dbbot that a team turns on: with a flag, from the menu, or with a variable of its host.

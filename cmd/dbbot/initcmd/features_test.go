@@ -14,12 +14,12 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
-	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
 	"github.com/dbbot/dbbot/ops/testkit/hosted"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 // featureExample says how a team turns a feature on, in both ways.

@@ -11,7 +11,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
-	gitrepo "github.com/dbbot/dbbot/ops/migrate/git"
+	gitrepo "github.com/dbbot/dbbot/ops/migrations/git"
 	"github.com/dbbot/dbbot/ops/platform/rest"
 	"github.com/dbbot/dbbot/ops/platform/token"
 )

@@ -17,9 +17,9 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/rules/audit"
+	"github.com/dbbot/dbbot/ops/state/storage"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -184,7 +184,7 @@ func TestInitAsksForAuditKeyOfExistingTables(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	store, err := statedb.Open(t.Context(), statedb.Options{URL: ops.Secret(super), AuditKey: key})
+	store, err := storage.Open(t.Context(), storage.Options{URL: ops.Secret(super), AuditKey: key})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -237,7 +237,7 @@ func TestInitWritesRemainingFilesAfterOneFails(t *testing.T) {
 // If a repository has several folders with migrations, somebody chooses. Nobody gets a configuration without migrations unnoticed.
 func TestInitAsksWhichOfSeveralMigrationFoldersToUse(t *testing.T) {
 	t.Parallel()
-	folders := []migrate.Folder{{Tool: migrate.Prisma, Dir: "packages/db/prisma/migrations"}, {Tool: migrate.Supabase, Dir: "apps/web/supabase/migrations"}}
+	folders := []planner.Folder{{Tool: planner.Prisma, Dir: "packages/db/prisma/migrations"}, {Tool: planner.Supabase, Dir: "apps/web/supabase/migrations"}}
 	for answer, want := range map[string]string{"2\n": "apps/web/supabase/migrations", "prisma\n": "packages/db/prisma/migrations", "\n": "", "": ""} {
 		var out bytes.Buffer
 		p := &terminal.Process{Stdin: strings.NewReader(answer), Stdout: &out, Stderr: &out}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/hostvar"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 // addRequestedFeatures ends the setup after a failure, which the menu does not.

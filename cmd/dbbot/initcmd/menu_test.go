@@ -7,10 +7,10 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
-	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/hosted"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 func expectNoParts(t *testing.T, text string, parts ...string) {

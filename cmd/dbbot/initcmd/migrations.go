@@ -14,12 +14,12 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/project"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
-	"github.com/dbbot/dbbot/ops/migrate"
-	gitrepo "github.com/dbbot/dbbot/ops/migrate/git"
-	"github.com/dbbot/dbbot/ops/migrate/history"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
+	gitrepo "github.com/dbbot/dbbot/ops/migrations/git"
+	"github.com/dbbot/dbbot/ops/migrations/history"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 const (
@@ -31,11 +31,11 @@ const (
 
 // findMigrations returns the given folder of migrations, else one in the current git checkout, else one in a repository that
 // somebody names. The result is empty if there is none.
-func (s *setupRun) findMigrations(ctx context.Context) (found migrate.Folder, err error) {
+func (s *setupRun) findMigrations(ctx context.Context) (found planner.Folder, err error) {
 	if s.Migrations != "" {
-		found, err = migrate.FindFolderAndTool(terminal.AbsolutePath(s.Migrations))
+		found, err = planner.FindFolderAndTool(terminal.AbsolutePath(s.Migrations))
 		if s.reportOtherTool(err) {
-			return migrate.Folder{}, nil
+			return planner.Folder{}, nil
 		}
 		if marked, ok := errors.AsType[*ops.Error](err); ok {
 			return found, terminal.NewUsageError(marked.Message, marked.Hint)
@@ -76,7 +76,7 @@ func (s *setupRun) needsMigrations() bool {
 func lacksMigrations(d config.Database) bool { return d.Migrations == nil }
 
 // chooseMigrations returns the only folder, or the one that somebody chooses for the database.
-func (s *setupRun) chooseMigrations(folders []migrate.Folder, searchError error) (none migrate.Folder) {
+func (s *setupRun) chooseMigrations(folders []planner.Folder, searchError error) (none planner.Folder) {
 	if len(folders) == 1 {
 		return folders[0]
 	}
@@ -84,7 +84,7 @@ func (s *setupRun) chooseMigrations(folders []migrate.Folder, searchError error)
 		return none
 	}
 	if len(folders) > 1 {
-		names := ops.Map(folders, func(folder migrate.Folder) string { return folder.Dir })
+		names := ops.Map(folders, func(folder planner.Folder) string { return folder.Dir })
 		chosen := s.prompt.chooseFromList("Which migrations belong to this database? Type one number (Enter: none)", names)
 		if len(chosen) == 1 {
 			return folders[chosen[0]]
@@ -106,7 +106,7 @@ func (s *setupRun) chooseMigrations(folders []migrate.Folder, searchError error)
 // reportOtherTool says that the setup continues without migrations, if a search has found a tool that dbbot cannot run.
 // Files that only look like migrations do not count, because somebody may have named the wrong place.
 func (s *setupRun) reportOtherTool(searchError error) (isReported bool) {
-	cause, _ := errors.AsType[migrate.OtherToolError](searchError)
+	cause, _ := errors.AsType[planner.OtherToolError](searchError)
 	s.usesOtherTool = cause.IsNamed
 	if s.usesOtherTool {
 		s.prompt.printParagraph(ops.ErrorMessageWithHint(searchError, "") + " The setup continues without them.")
@@ -116,7 +116,7 @@ func (s *setupRun) reportOtherTool(searchError error) (isReported bool) {
 
 // findOtherTool asks the database if only the names of files have suggested the tool. It ignores errors, because each
 // plan asks again.
-func (ds databaseSetup) findOtherTool(ctx context.Context, folder migrate.Folder) *migrate.OtherToolHistory {
+func (ds databaseSetup) findOtherTool(ctx context.Context, folder planner.Folder) *planner.OtherToolHistory {
 	if !folder.Tool.Definition().HasCommonFileNames || ds.owner == nil {
 		return nil
 	}
@@ -129,7 +129,7 @@ func (ds databaseSetup) findOtherTool(ctx context.Context, folder migrate.Folder
 	}
 	defer connect.Close(conn)
 
-	table, _ := migrate.ConfiguredHistoryTable(folder.Tool, ds.ownerURL, folder.Table)
+	table, _ := planner.ConfiguredHistoryTable(folder.Tool, ds.ownerURL, folder.Table)
 	reading, _ := history.NewSource(folder.Tool, table, ds.Name, ds.ownerURL).Read(ctx, conn)
 	return reading.FindOtherTool()
 }
@@ -139,7 +139,7 @@ const historyTimeout = 20 * time.Second
 
 // confirmMigrations asks before a database gets the folder of another one, unless somebody has named the folder. In another
 // environment, it is probably the same application.
-func (s *setupRun) confirmMigrations(ctx context.Context, d config.Database, folder migrate.Folder) migrate.Folder {
+func (s *setupRun) confirmMigrations(ctx context.Context, d config.Database, folder planner.Folder) planner.Folder {
 	users := ops.Filter(s.cfg.Databases, func(other config.Database) bool {
 		// One path may be absolute, and the other one start at the repository's root.
 		return other.Migrations != nil && other.Migrations.Tool == folder.Tool && filepath.Base(other.Migrations.Dir) == filepath.Base(folder.Dir)
@@ -161,7 +161,7 @@ func (s *setupRun) confirmMigrations(ctx context.Context, d config.Database, fol
 	return s.askForOtherMigrations(ctx)
 }
 
-func (s *setupRun) askForOtherMigrations(ctx context.Context) migrate.Folder {
+func (s *setupRun) askForOtherMigrations(ctx context.Context) planner.Folder {
 	s.wantsMigrations = true
 	const question = "Your application's repository, or the folder of its migrations"
 	return s.chooseMigrations(s.askForRepository(ctx, question), nil)
@@ -170,7 +170,7 @@ func (s *setupRun) askForOtherMigrations(ctx context.Context) migrate.Folder {
 // chooseMigrationSettings returns the settings for a folder. If its repository needs a token, it asks for one.
 // It returns nil if the database shows that the files belong to another tool.
 func (s *setupRun) chooseMigrationSettings(
-	ctx context.Context, d databaseSetup, folder migrate.Folder,
+	ctx context.Context, d databaseSetup, folder planner.Folder,
 ) *config.Migrations {
 	if other := d.findOtherTool(ctx, folder); other != nil {
 		s.usesOtherTool = true
@@ -215,14 +215,14 @@ func (s *setupRun) addPostponedGitToken(ctx context.Context, repository config.G
 }
 
 // askForRepository is for a machine without a copy of the application.
-func (s *setupRun) askForRepository(ctx context.Context, question string) []migrate.Folder {
+func (s *setupRun) askForRepository(ctx context.Context, question string) []planner.Folder {
 	for {
 		address, _ := s.prompt.onlyAtTerminal().readLine(question + " (Enter: none)")
 		if address == "" {
 			return nil
 		}
 
-		folders, err := migrate.FindFolders(address)
+		folders, err := planner.FindFolders(address)
 		if len(folders) == 1 && folders[0].Dir == filepath.Clean(address) {
 			folders[0].Dir = terminal.AbsolutePath(address)
 			return folders
@@ -236,7 +236,7 @@ func (s *setupRun) askForRepository(ctx context.Context, question string) []migr
 	}
 }
 
-func (s *setupRun) searchTypedRepository(ctx context.Context, typed string) []migrate.Folder {
+func (s *setupRun) searchTypedRepository(ctx context.Context, typed string) []planner.Folder {
 	address := completeRepositoryAddress(typed)
 	if problem, fix := gitrepo.CheckRepositoryURL(address); problem != "" {
 		fmt.Fprintln(s.process.Stderr, "This "+problem+". "+fix)
@@ -265,7 +265,7 @@ var projectFilePattern = lazyregexp.New(
 
 // searchRepository returns the folders with migrations, and remembers the build scripts that migrate. If it finds no folder, it
 // says why.
-func (s *setupRun) searchRepository(ctx context.Context, address string) []migrate.Folder {
+func (s *setupRun) searchRepository(ctx context.Context, address string) []planner.Folder {
 	s.isRepositoryTried = true
 	dir, err := os.MkdirTemp("", "dbbot-init-")
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 )
 
 const (
@@ -47,7 +47,7 @@ var providerDatabaseNames = []string{"neondb", "postgres"}
 // suggestName returns the name of the database, or that of the repository in place of one that says nothing. A start
 // from variables keeps the database's name, which must find the same backups after the loss of a volume.
 // A taken name gets a number only if somebody sees it, because the database may be a configured one that has moved.
-func (s *setupRun) suggestName(d databaseSetup, folder migrate.Folder) string {
+func (s *setupRun) suggestName(d databaseSetup, folder planner.Folder) string {
 	name := config.SuggestDatabaseName(d.ownerURL)
 	if folder.Repository != nil && slices.Contains(providerDatabaseNames, name) && !s.isUnattended {
 		ofRepository := strings.ToLower(strings.TrimSuffix(path.Base(folder.Repository.Address()), ".git"))

@@ -11,8 +11,8 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/platform/neon"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 // neonIdentity is what a server at Neon knows about itself.

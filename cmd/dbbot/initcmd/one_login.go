@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/pg/connect"
 )
 
 // keepsOneLogin reports whether somebody has already chosen the owner's login for all duties: in the summary, with the

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
-	"github.com/dbbot/dbbot/ops/postgres/privateserver"
-	"github.com/dbbot/dbbot/ops/postgres/scratchserver"
+	"github.com/dbbot/dbbot/ops/pg/privateserver"
+	"github.com/dbbot/dbbot/ops/pg/scratchserver"
 	"github.com/dbbot/dbbot/ops/testkit"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/policy"
+	"github.com/dbbot/dbbot/ops/rules/policy"
 )
 
 // defaultPolicyEntry lets everybody request everything, so that people get a card for a lead instead of a refusal. Leads need no

@@ -10,10 +10,10 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/policy"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
-	"github.com/dbbot/dbbot/ops/query"
-	"github.com/dbbot/dbbot/ops/sql/sqltree"
+	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/pg/sqltree"
+	"github.com/dbbot/dbbot/ops/rows/query"
+	"github.com/dbbot/dbbot/ops/rules/policy"
 )
 
 // queryChoices apply to all databases for which somebody turns queries on.

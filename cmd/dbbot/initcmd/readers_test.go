@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
-	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/hosted"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 func TestInitAcceptsPeopleAsReadersAndCopiesHiddenColumnsToStaging(t *testing.T) {

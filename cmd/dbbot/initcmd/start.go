@@ -11,7 +11,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/shell"
+	"github.com/dbbot/dbbot/ops/text/shell"
 )
 
 // checkAndOfferToStart shows the menu after the first success, and at once if the run has changed nothing.

@@ -9,7 +9,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/hostvar"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 // unfinishedFile exists while a setup from variables has not succeeded, so that the next start continues it.

@@ -9,9 +9,9 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/hostvar"
-	gitrepo "github.com/dbbot/dbbot/ops/migrate/git"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
+	gitrepo "github.com/dbbot/dbbot/ops/migrations/git"
+	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 // variableDatabase applies the variables to production or to staging. Other databases belong to the file alone.

@@ -11,10 +11,10 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
-	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/hosted"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 // restart changes pairs of variables and values, applies them, and returns dbbot.yml. An empty wantProblem allows no problem.

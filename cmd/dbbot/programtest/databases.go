@@ -7,10 +7,10 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/backup/restore/dbserver"
-	"github.com/dbbot/dbbot/ops/postgres/privateserver"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/pg/privateserver"
+	"github.com/dbbot/dbbot/ops/rules/audit"
+	"github.com/dbbot/dbbot/ops/state/storage"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
@@ -82,7 +82,7 @@ func CreateDatabases(t testing.TB, server *privateserver.Cluster) Databases {
 	}
 	key, err := audit.NewKey("only to make the tables, which it is no part of")
 	testkit.FailOnError(t, err)
-	state, err := statedb.Open(t.Context(), statedb.Options{URL: ops.Secret(s.OwnerURL(emptyState)), AuditKey: key})
+	state, err := storage.Open(t.Context(), storage.Options{URL: ops.Secret(s.OwnerURL(emptyState)), AuditKey: key})
 	testkit.FailOnError(t, err)
 	state.Close()
 	return s

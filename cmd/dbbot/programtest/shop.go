@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/status/postgres"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
@@ -53,7 +53,7 @@ func NewPrismaShop(t testing.TB, databases Databases) Shop {
 // NewSupabaseShop creates migrations that the Supabase CLI has applied, with its history table.
 func NewSupabaseShop(t testing.TB, databases Databases) Shop {
 	t.Helper()
-	written := filepath.Join(Root, "ops/migrate/apply/testdata/supabase")
+	written := filepath.Join(Root, "ops/migrations/apply/testdata/supabase")
 	s := newEmptyShop(t, databases, "supabase")
 	history, err := os.ReadFile(filepath.Join(written, "history.json"))
 	testkit.FailOnError(t, err)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 )
 
 // foldersUpToCheckoutRoot returns a folder and those above it, up to the root of the git checkout. Without a checkout,
@@ -75,7 +75,7 @@ func listFoldersAbove(dir, root string) (folders []string) {
 func listSubfolders(dir string) (folders []string) {
 	entries, _ := os.ReadDir(dir) // a folder that cannot be read has none
 	for _, entry := range entries {
-		if entry.IsDir() && !migrate.IsSkippedFolder(entry.Name()) {
+		if entry.IsDir() && !planner.IsSkippedFolder(entry.Name()) {
 			folders = append(folders, pathFromCurrentFolder(terminal.AbsolutePath(filepath.Join(dir, entry.Name()))))
 		}
 	}

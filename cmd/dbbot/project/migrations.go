@@ -8,12 +8,12 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
-	"github.com/dbbot/dbbot/ops/migrate"
-	gitrepo "github.com/dbbot/dbbot/ops/migrate/git"
+	gitrepo "github.com/dbbot/dbbot/ops/migrations/git"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 )
 
 // FindMigrations returns the folders with migrations in the git checkout that contains the current folder.
-func FindMigrations() ([]migrate.Folder, error) {
+func FindMigrations() ([]planner.Folder, error) {
 	if isInOwnSource() {
 		return nil, nil
 	}
@@ -22,13 +22,13 @@ func FindMigrations() ([]migrate.Folder, error) {
 
 // FindNearestMigrations returns the migrations below the current folder or, if there are none, below the nearest folder
 // of the checkout that has some. The files are those of this machine, so they need not be committed.
-func FindNearestMigrations() (folders []migrate.Folder, err error) {
+func FindNearestMigrations() (folders []planner.Folder, err error) {
 	if isInOwnSource() {
 		return nil, nil
 	}
 
 	for _, dir := range foldersUpToCheckoutRoot(".") {
-		folders, err = migrate.FindFolders(dir)
+		folders, err = planner.FindFolders(dir)
 		if len(folders) > 0 {
 			break
 		}

@@ -4,8 +4,8 @@ import (
 	"github.com/dbbot/dbbot/bot/slack"
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/git"
+	"github.com/dbbot/dbbot/ops/migrations/git"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/platform/sentry"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
 )
@@ -17,14 +17,14 @@ func SlackConfig(s config.Slack) slack.Config {
 
 // MigrationFolders returns the folder of migrations of each database. Databases with the same git settings share one
 // repository.
-func MigrationFolders(c config.Config) map[string]migrate.Folder {
-	folders := map[string]migrate.Folder{}
+func MigrationFolders(c config.Config) map[string]planner.Folder {
+	folders := map[string]planner.Folder{}
 	repositories := map[git.Config]*git.Repository{}
 	for _, d := range c.Databases {
 		if d.Migrations == nil {
 			continue
 		}
-		folder := migrate.Folder{Tool: d.Migrations.Tool, Dir: c.ResolvePath(d.Migrations.Dir)}
+		folder := planner.Folder{Tool: d.Migrations.Tool, Dir: c.ResolvePath(d.Migrations.Dir)}
 		if g := d.Migrations.Git; g != nil {
 			settings := git.Config{
 				URL: g.URL, Branch: g.Branch, User: g.User, Token: g.Token, Key: g.Key,

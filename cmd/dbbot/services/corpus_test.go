@@ -12,10 +12,10 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
-	"github.com/dbbot/dbbot/ops/postgres/scratchserver"
-	"github.com/dbbot/dbbot/ops/review/rehearse"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
+	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/pg/scratchserver"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/hosted"
@@ -89,10 +89,10 @@ func newRehearsingFixture(t *testing.T, server hosted.Server) *wiredtest.Migrati
 	t.Cleanup(rehearser.Close)
 	migrations := NewMigrations(config.Config{Databases: []config.Database{{
 		Name: "orders", URL: ops.Secret(server.OwnerURL()), MigrateURL: ops.Secret(server.OwnerURL()),
-		Migrations: &config.Migrations{Tool: migrate.GolangMigrate, Table: "public.schema_migrations", Rehearse: config.RehearseRows},
+		Migrations: &config.Migrations{Tool: planner.GolangMigrate, Table: "public.schema_migrations", Rehearse: config.RehearseRows},
 	}}}, rehearser, nil, nil)
 
-	fixture := wiredtest.NewMigrationFixture(t, migrate.GolangMigrate, nil)
+	fixture := wiredtest.NewMigrationFixture(t, planner.GolangMigrate, nil)
 	fixture.Tools.Migrator, fixture.Tools.Rehearsals = migrations, migrations
 	return fixture
 }

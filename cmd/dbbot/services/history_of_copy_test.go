@@ -5,12 +5,12 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrator"
-	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/migrations/runner"
+	"github.com/dbbot/dbbot/ops/pg/toolhistory"
+	"github.com/dbbot/dbbot/ops/rows/edit"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/hosted"
-	"github.com/dbbot/dbbot/ops/toolhistory"
 )
 
 func TestCopyHasNoHistoriesOfTheProvider(t *testing.T) {
@@ -27,7 +27,7 @@ func TestCopyHasNoHistoriesOfTheProvider(t *testing.T) {
 		"CREATE SCHEMA realtime CREATE TABLE schema_migrations (version bigint, inserted_at timestamp)",
 		"CREATE SCHEMA supabase_migrations CREATE TABLE schema_migrations (version text)",
 	)
-	copied := tablerows.CopyConnection{Conn: clustertest.Connect(t, copyURL)}
+	copied := edit.CopyConnection{Conn: clustertest.Connect(t, copyURL)}
 
 	tests := []struct {
 		server      string
@@ -38,8 +38,8 @@ func TestCopyHasNoHistoriesOfTheProvider(t *testing.T) {
 		{"own", clustertest.NewDatabase(t), []string{"auth", "billing", "realtime", "supabase_migrations"}},
 	}
 	for _, tt := range tests {
-		databases := map[string]migrator.Database{"shop": {URL: ops.Secret(tt.liveURL)}}
-		_, found, err := migrator.New(databases, nil, nil).ReadLiveAndCopiedHistories(t.Context(), "shop", copied)
+		databases := map[string]runner.Database{"shop": {URL: ops.Secret(tt.liveURL)}}
+		_, found, err := runner.New(databases, nil, nil).ReadLiveAndCopiedHistories(t.Context(), "shop", copied)
 		testkit.FailOnError(t, err)
 
 		got := ops.Map(found.Tables, func(table toolhistory.Table) string { return table.Name })

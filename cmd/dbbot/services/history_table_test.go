@@ -6,11 +6,11 @@ import (
 
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/migrator"
-	"github.com/dbbot/dbbot/ops/review"
-	"github.com/dbbot/dbbot/ops/review/lint"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint"
+	"github.com/dbbot/dbbot/ops/migrations/runner"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -19,8 +19,8 @@ func TestReviewReportsChangesOfTheConfiguredHistory(t *testing.T) {
 	url := clustertest.NewDatabase(t)
 	clustertest.Exec(t, url, "CREATE TABLE versions (version bigint PRIMARY KEY, dirty boolean NOT NULL)",
 		"CREATE SCHEMA wiki CREATE TABLE versions (id int)")
-	database := migrator.Database{URL: ops.Secret(url), Tool: migrate.GolangMigrate, Table: "versions"}
-	session := migrator.New(map[string]migrator.Database{"orders": database}, nil, nil).NewSession("orders")
+	database := runner.Database{URL: ops.Secret(url), Tool: planner.GolangMigrate, Table: "versions"}
+	session := runner.New(map[string]runner.Database{"orders": database}, nil, nil).NewSession("orders")
 	defer session.Close()
 
 	for sql, want := range map[string]bool{"TRUNCATE versions": true, "TRUNCATE wiki.versions": false} {

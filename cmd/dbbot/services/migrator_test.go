@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/migrator"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/runner"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -23,14 +23,14 @@ func TestReaderCanWriteWhileMigrationNeedsStrongerLock(t *testing.T) {
 	url := clustertest.NewDatabase(t)
 	clustertest.Exec(t, url, "CREATE TABLE a (n int)")
 
-	folder := migrate.Folder{Tool: migrate.GolangMigrate, Dir: t.TempDir()}
+	folder := planner.Folder{Tool: planner.GolangMigrate, Dir: t.TempDir()}
 	sql := []byte("CREATE INDEX ON a (n); ALTER TABLE a ADD x int;")
 	testkit.FailOnError(t, os.WriteFile(filepath.Join(folder.Dir, "1_x.up.sql"), sql, 0o600))
 	files, err := folder.Load()
 	testkit.FailOnError(t, err)
 
-	databases := map[string]migrator.Database{"shop": {URL: ops.Secret(url), Tool: folder.Tool}}
-	service := migrator.New(databases, nil, nil)
+	databases := map[string]runner.Database{"shop": {URL: ops.Secret(url), Tool: folder.Tool}}
+	service := runner.New(databases, nil, nil)
 	server, history, err := service.ReadHistory(t.Context(), "shop")
 	testkit.FailOnError(t, err)
 	steps, err := files.CompareWith(history).PlanUp(0, "")
@@ -53,7 +53,7 @@ func TestReaderCanWriteWhileMigrationNeedsStrongerLock(t *testing.T) {
 		}
 	})
 
-	report, err := service.RunSteps(ctx, migrator.Run{
+	report, err := service.RunSteps(ctx, runner.Run{
 		Database: "shop",
 		Request:  approval.Request{ID: 1, RequestedAt: time.Unix(1_700_000_000, 0)},
 		Identity: server.Identity(),

@@ -9,9 +9,9 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/review/rehearse"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
+	"github.com/dbbot/dbbot/ops/status/postgres"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -50,7 +50,7 @@ func TestMigrationsCreateObjectsAsTheApplicationsOwner(t *testing.T) {
 			}
 			clustertest.Exec(t, url, missing.Statements()...)
 
-			s := newShopOfLogin(t, loginURL, migrate.GolangMigrate)
+			s := newShopOfLogin(t, loginURL, planner.GolangMigrate)
 			s.WriteFile(t, "1_all.up.sql",
 				strings.ReplaceAll(objectsOfManyKinds, "X", "new")+`ALTER TABLE "new Logs".lines OWNER TO `+app+";")
 			s.WriteFile(t, "2_alone.up.sql", "CREATE INDEX CONCURRENTLY ON new_notes (n); CREATE TABLE later ();")
@@ -86,7 +86,7 @@ func readMissingSetup(t *testing.T, url, login string) postgres.MissingSetup {
 	return setup.Missing.Value
 }
 
-func newShopOfLogin(t *testing.T, url string, tool migrate.Tool) distantShop {
+func newShopOfLogin(t *testing.T, url string, tool planner.Tool) distantShop {
 	t.Helper()
 	rehearser := rehearse.New(slog.New(slog.DiscardHandler))
 	rehearser.SizeCheckInterval = time.Hour // so that the number of round trips does not depend on the machine

@@ -8,11 +8,11 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/review"
-	"github.com/dbbot/dbbot/ops/review/lint"
-	"github.com/dbbot/dbbot/ops/review/rehearse"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint"
+	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -25,18 +25,18 @@ func TestRehearsalRunsOnConfiguredServerAndLeavesNothing(t *testing.T) {
 	for _, s := range []programtest.Shop{programtest.NewShop(t, databases), programtest.NewPrismaShop(t, databases)} {
 		d := config.Database{
 			Name: "shop", Environment: "production", URL: ops.Secret("postgres://nobody@" + clustertest.UnusedAddress(t) + "/none"), MigrateURL: ops.Secret(s.URL), RestoreURL: ops.Secret(databases.BackupURL(s.Database)),
-			Migrations: &config.Migrations{Tool: migrate.Tool(s.Tool), Dir: s.Dir, Rehearse: config.RehearseSchema},
+			Migrations: &config.Migrations{Tool: planner.Tool(s.Tool), Dir: s.Dir, Rehearse: config.RehearseSchema},
 		}
 		rehearser := rehearse.New(slog.New(slog.DiscardHandler))
 		r := NewMigrations(config.Config{Databases: []config.Database{d}}, rehearser, nil, nil)
-		set, err := migrate.Folder{Tool: migrate.Tool(s.Tool), Dir: s.Dir}.Load()
+		set, err := planner.Folder{Tool: planner.Tool(s.Tool), Dir: s.Dir}.Load()
 		if err != nil {
 			t.Fatal(err)
 		}
 		from := map[string]int{"golang-migrate": programtest.AppliedMigrationCount}[s.Tool]
 		var steps []lint.ParsedStep
 		for _, m := range set.Migrations[from:] {
-			p := apply.ParseSteps([]migrate.Step{{Migration: m}})[0]
+			p := apply.ParseSteps([]planner.Step{{Migration: m}})[0]
 			steps = append(steps, lint.ParsedStep{Step: p.Step, Script: p.Script})
 		}
 		session := r.NewSession("shop")

@@ -12,10 +12,10 @@ import (
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/review"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
@@ -35,7 +35,7 @@ func newDistantShop(t *testing.T, roundTripTime time.Duration) distantShop {
 	clustertest.Exec(t, url, "ALTER DATABASE postgres OWNER TO "+owner, "GRANT CREATE ON SCHEMA public TO "+owner)
 	network := clustertest.NewNetwork(t, pgtest.WithSSLMode(ownerURL, "require", ""), roundTripTime)
 
-	shop := newShopOfLogin(t, network.URL, migrate.Prisma)
+	shop := newShopOfLogin(t, network.URL, planner.Prisma)
 	shop.directURL, shop.network = ownerURL, network
 	return shop
 }

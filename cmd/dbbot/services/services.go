@@ -15,13 +15,13 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup/restore/dbserver"
 	"github.com/dbbot/dbbot/ops/backup/service"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/history"
-	"github.com/dbbot/dbbot/ops/migrator"
+	"github.com/dbbot/dbbot/ops/migrations/history"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
+	"github.com/dbbot/dbbot/ops/migrations/runner"
+	"github.com/dbbot/dbbot/ops/pg/connect"
 	"github.com/dbbot/dbbot/ops/platform/neon"
 	"github.com/dbbot/dbbot/ops/platform/quota"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
-	"github.com/dbbot/dbbot/ops/review/rehearse"
 )
 
 // NewBackups creates the service for all databases with backups. It opens no store.
@@ -81,7 +81,7 @@ func BackupDatabase(d config.Database) service.Database {
 			s.RehearsalURL = d.Migrations.RehearsalURL
 		}
 		url := cmp.Or(d.MigrateURL, d.URL)
-		table, err := migrate.ConfiguredHistoryTable(d.Migrations.Tool, url, d.Migrations.Table)
+		table, err := planner.ConfiguredHistoryTable(d.Migrations.Tool, url, d.Migrations.Table)
 		if err == nil { // migrate status reports the error
 			s.History = history.NewSource(d.Migrations.Tool, table, d.Name, url)
 		}
@@ -156,11 +156,11 @@ type copyPasswordReader interface {
 // requests may be nil if the service runs no request.
 func NewMigrations(
 	cfg config.Config, rehearser *rehearse.Rehearser, backups rehearse.BackupSource,
-	requests migrator.RunningRequests,
-) migrator.Service {
-	databasesByName := map[string]migrator.Database{}
+	requests runner.RunningRequests,
+) runner.Service {
+	databasesByName := map[string]runner.Database{}
 	for _, d := range cfg.Databases {
-		database := migrator.Database{
+		database := runner.Database{
 			URL: d.MigrateURL, URLSetting: "migrate_url", RestoreURL: cmp.Or(d.RestoreURL, d.MigrateURL, d.BackupURL, d.URL),
 		}
 		room := dbserver.LiveSpace{Read: newSpaceReader(cfg, d), DiskBytes: d.DiskSize}
@@ -194,7 +194,7 @@ func NewMigrations(
 		}
 		databasesByName[d.Name] = database
 	}
-	return migrator.New(databasesByName, rehearser, requests)
+	return runner.New(databasesByName, rehearser, requests)
 }
 
 // chooseRowSource returns nil if all rows cannot be copied to another server than the live one.

@@ -7,12 +7,12 @@ import (
 
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/migrator"
-	"github.com/dbbot/dbbot/ops/postgres/scratchserver"
-	"github.com/dbbot/dbbot/ops/review"
-	"github.com/dbbot/dbbot/ops/review/rehearse"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review"
+	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
+	"github.com/dbbot/dbbot/ops/migrations/runner"
+	"github.com/dbbot/dbbot/ops/pg/scratchserver"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/hosted"
@@ -43,8 +43,8 @@ func TestUnmergedFilesMeetLiveServerOnlyWithoutTemporaryServer(t *testing.T) {
 		rehearser := rehearse.New(slog.New(slog.DiscardHandler))
 		rehearser.Machine = scratchserver.NewMachine(tt.usesTemporaryServer)
 		options := rehearse.Options{Alias: "shop", URL: url, ScratchServerURL: tt.rehearsalURL}
-		database := migrator.Database{URL: url, Tool: migrate.GolangMigrate, Rehearsal: &options}
-		session := migrator.New(map[string]migrator.Database{"shop": database}, rehearser, nil).NewSession("shop")
+		database := runner.Database{URL: url, Tool: planner.GolangMigrate, Rehearsal: &options}
+		session := runner.New(map[string]runner.Database{"shop": database}, rehearser, nil).NewSession("shop")
 
 		request := review.Request{Steps: steps, Database: session, CanRehearse: true, Origin: tt.origin}
 		result, err := review.Run(t.Context(), request)

@@ -8,15 +8,15 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/version"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
-	"github.com/dbbot/dbbot/ops/postgres/privateserver"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/pg/privateserver"
+	"github.com/dbbot/dbbot/ops/rules/audit"
+	"github.com/dbbot/dbbot/ops/state/storage"
 )
 
 // OpenIfEnabled opens dbbot's own database for a command that reads it, and returns an error if the configuration
 // disables changes.
-func OpenIfEnabled(ctx context.Context, cfg config.Config) (*statedb.Store, error) {
+func OpenIfEnabled(ctx context.Context, cfg config.Config) (*storage.Store, error) {
 	if disabled := cfg.ChangesDisabledError(); disabled != nil {
 		return nil, disabled
 	}
@@ -45,7 +45,7 @@ func StartOrWaitForPrivateServer(ctx context.Context, c config.Config) (*private
 
 // OpenForCommand opens dbbot's own database next to a running dbbot. The command neither runs requests nor posts messages.
 // If the private server does not run, it starts now, and stops when the store is closed.
-func OpenForCommand(ctx context.Context, c config.Config, key audit.Key) (*statedb.Store, error) {
+func OpenForCommand(ctx context.Context, c config.Config, key audit.Key) (*storage.Store, error) {
 	if err := CheckStateURL(ctx, c); err != nil {
 		return nil, err
 	}
@@ -53,21 +53,21 @@ func OpenForCommand(ctx context.Context, c config.Config, key audit.Key) (*state
 	if err != nil {
 		return nil, err
 	}
-	return OpenOn(ctx, server, c, statedb.Options{AuditKey: key})
+	return OpenOn(ctx, server, c, storage.Options{AuditKey: key})
 }
 
 // OpenOn opens dbbot's own database. ownServer is the private server that stops with the store, or nil for any other
 // server.
 func OpenOn(
-	ctx context.Context, ownServer *privateserver.Cluster, c config.Config, o statedb.Options,
-) (*statedb.Store, error) {
+	ctx context.Context, ownServer *privateserver.Cluster, c config.Config, o storage.Options,
+) (*storage.Store, error) {
 	ctx, cancel := context.WithTimeout(ctx, stateOpenTimeout)
 	defer cancel()
 	o.URL, o.Version, o.PolicyDigest = c.StateURL(), version.String(), c.PolicyDigest()
 	if ownServer != nil {
 		o.OwnServer = ownServer
 	}
-	s, err := statedb.Open(ctx, o)
+	s, err := storage.Open(ctx, o)
 	if err != nil && ownServer != nil {
 		err = errors.Join(err, ownServer.StopAndRemoveIfTemporary())
 	}

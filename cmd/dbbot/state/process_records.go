@@ -11,10 +11,10 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/version"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/job"
-	"github.com/dbbot/dbbot/ops/postgres/privateserver"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/pg/privateserver"
+	"github.com/dbbot/dbbot/ops/rules/audit"
+	"github.com/dbbot/dbbot/ops/state/job"
+	"github.com/dbbot/dbbot/ops/state/storage"
 )
 
 // recordTimeout limits how long a start or a stop waits for the audit record.
@@ -28,7 +28,7 @@ func (s *storeWithQueue) recordProcessStart(ctx context.Context, cfg config.Conf
 	if err != nil {
 		return err
 	}
-	if err := statedb.CheckAuditKey(ctx, s.Store.Pool(), key); err != nil {
+	if err := storage.CheckAuditKey(ctx, s.Store.Pool(), key); err != nil {
 		return err
 	}
 	last, err := s.Store.FindLastStart(ctx)
@@ -62,7 +62,7 @@ func (s *storeWithQueue) recordProcessStop(ctx context.Context) error {
 }
 
 type storeWithQueue struct {
-	Store       *statedb.Store
+	Store       *storage.Store
 	queue       *job.Queue
 	ownServer   *privateserver.Cluster // nil if somebody else runs the server
 	checkpoints *clock.CheckpointPublisher

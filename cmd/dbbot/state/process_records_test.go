@@ -7,9 +7,9 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/policy"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/rules/audit"
+	"github.com/dbbot/dbbot/ops/rules/policy"
+	"github.com/dbbot/dbbot/ops/state/storage"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -43,7 +43,7 @@ func TestProcessStartRecordsPolicyChangeInAuditLog(t *testing.T) {
 		{"and that again", func(*config.Config) {}, false},
 	} {
 		tt.change(&cfg)
-		store, err := statedb.Open(t.Context(), statedb.Options{URL: ops.Secret(url), AuditKey: key, Version: "test", PolicyDigest: cfg.PolicyDigest()})
+		store, err := storage.Open(t.Context(), storage.Options{URL: ops.Secret(url), AuditKey: key, Version: "test", PolicyDigest: cfg.PolicyDigest()})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -72,7 +72,7 @@ func TestStartWithWrongAuditKeyIsRefused(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	store, err := statedb.Open(t.Context(), statedb.Options{URL: ops.Secret(clustertest.NewDatabase(t)), AuditKey: key})
+	store, err := storage.Open(t.Context(), storage.Options{URL: ops.Secret(clustertest.NewDatabase(t)), AuditKey: key})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,11 +19,11 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/version"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
-	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/job"
-	"github.com/dbbot/dbbot/ops/postgres/privateserver"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/pg/privateserver"
+	"github.com/dbbot/dbbot/ops/rules/audit"
+	"github.com/dbbot/dbbot/ops/state/job"
+	"github.com/dbbot/dbbot/ops/state/storage"
+	"github.com/dbbot/dbbot/ops/status/alarm"
 )
 
 // Service opens dbbot's own database, on which requests, approvals and runs depend, and keeps it open. Everything else
@@ -54,7 +54,7 @@ func NewService(cfg config.Config, log *slog.Logger, metrics prometheus.Register
 	return c
 }
 
-func (s *Service) CurrentStore() (*statedb.Store, error) {
+func (s *Service) CurrentStore() (*storage.Store, error) {
 	if reason := s.OwnServerDownReason(); reason != nil {
 		return nil, reason
 	}
@@ -168,7 +168,7 @@ func (s *Service) OpenStoreAndQueue(ctx context.Context) (*storeWithQueue, error
 	if err != nil {
 		return nil, err
 	}
-	o.Store, err = OpenOn(ctx, o.ownServer, cfg, statedb.Options{AuditKey: key, MessagesFor: s.Bot.MessagesFor, WorkerID: workerID})
+	o.Store, err = OpenOn(ctx, o.ownServer, cfg, storage.Options{AuditKey: key, MessagesFor: s.Bot.MessagesFor, WorkerID: workerID})
 	if err != nil {
 		return nil, err
 	}
@@ -198,7 +198,7 @@ func (s *Service) PublishCheckpoint(ctx context.Context) error {
 	return o.checkpoints.VerifyAuditAndPublishCheckpoint(ctx)
 }
 
-func (s *Service) newCheckpointPublisher(store *statedb.Store, key audit.Key) *clock.CheckpointPublisher {
+func (s *Service) newCheckpointPublisher(store *storage.Store, key audit.Key) *clock.CheckpointPublisher {
 	return &clock.CheckpointPublisher{
 		Checkpointer: audit.Checkpointer{Key: key, File: s.config.CheckpointFile(), ReadChain: store.ReadAuditChain},
 		StateDB:      store, Messenger: s.Bot.Messenger,
@@ -253,19 +253,19 @@ func (s *Service) PostOnce(ctx context.Context, key string, view answer.View) er
 	if err != nil {
 		return err
 	}
-	return state.UpdateAlarms(ctx, func(alarms alarm.State, _ time.Time) statedb.AlarmUpdate {
-		message := statedb.Message{Key: key, Kind: statedb.NoticeMessage, Recipient: channel, Body: bot.MessageBody{View: view}.Encode()}
-		return statedb.AlarmUpdate{State: alarms, Messages: []statedb.Message{message}}
+	return state.UpdateAlarms(ctx, func(alarms alarm.State, _ time.Time) storage.AlarmUpdate {
+		message := storage.Message{Key: key, Kind: storage.NoticeMessage, Recipient: channel, Body: bot.MessageBody{View: view}.Encode()}
+		return storage.AlarmUpdate{State: alarms, Messages: []storage.Message{message}}
 	})
 }
 
 // DeferredStore returns the store for commands. While the database is not open, each query returns the reason.
-func (s *Service) DeferredStore() *statedb.Store {
-	return statedb.NewDeferred(s.CurrentStoreOrOpenAtTerminal)
+func (s *Service) DeferredStore() *storage.Store {
+	return storage.NewDeferred(s.CurrentStoreOrOpenAtTerminal)
 }
 
 // CurrentStoreOrOpenAtTerminal returns the open database. At a terminal, the first call opens it.
-func (s *Service) CurrentStoreOrOpenAtTerminal(ctx context.Context) (*statedb.Store, error) {
+func (s *Service) CurrentStoreOrOpenAtTerminal(ctx context.Context) (*storage.Store, error) {
 	if store, err := s.CurrentStore(); err == nil || !s.IsAtTerminal {
 		return store, err
 	}

@@ -15,8 +15,8 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/state"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/rules/audit"
+	"github.com/dbbot/dbbot/ops/state/storage"
 )
 
 type AuditCommand struct {
@@ -149,7 +149,7 @@ func (a *auditVerifier) loadCheckpoints(path string) error {
 }
 
 // openStateDBForAudit opens dbbot's own database with the audit key. It also works if the configuration forbids changes.
-func openStateDBForAudit(ctx context.Context, configPath string, p *terminal.Process) (cfg config.Config, store *statedb.Store, key audit.Key, err error) {
+func openStateDBForAudit(ctx context.Context, configPath string, p *terminal.Process) (cfg config.Config, store *storage.Store, key audit.Key, err error) {
 	cfg, err = config.Load(configPath, p.Env, config.Need{})
 	if err != nil {
 		return cfg, nil, key, err
@@ -158,7 +158,7 @@ func openStateDBForAudit(ctx context.Context, configPath string, p *terminal.Pro
 	return cfg, store, key, err
 }
 
-func openStateDB(ctx context.Context, cfg config.Config) (store *statedb.Store, key audit.Key, err error) {
+func openStateDB(ctx context.Context, cfg config.Config) (store *storage.Store, key audit.Key, err error) {
 	if cfg.Audit.Key == "" {
 		return nil, key, &ops.Error{
 			Message: "There is no audit key.",

@@ -11,8 +11,8 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/rules/audit"
+	"github.com/dbbot/dbbot/ops/state/storage"
 )
 
 type auditExportCommand struct {
@@ -61,7 +61,7 @@ func (a auditExportCommand) recordAndWriteExport(
 		return signature, err
 	}
 	defer store.Close()
-	if err := statedb.CheckAuditKey(ctx, store.Pool(), key); err != nil {
+	if err := storage.CheckAuditKey(ctx, store.Pool(), key); err != nil {
 		return signature, err
 	}
 	if err := refuseEmptyDay(ctx, store, period); err != nil {
@@ -85,7 +85,7 @@ func (a auditExportCommand) recordAndWriteExport(
 }
 
 // refuseEmptyDay keeps an export that cannot be signed out of the audit log. Today has at least the export's own entry.
-func refuseEmptyDay(ctx context.Context, store *statedb.Store, period parse.Period) error {
+func refuseEmptyDay(ctx context.Context, store *storage.Store, period parse.Period) error {
 	if !period.IsDay() || period.End.After(time.Now()) {
 		return nil
 	}

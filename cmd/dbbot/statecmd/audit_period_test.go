@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dbbot/dbbot/ops/audit"
+	"github.com/dbbot/dbbot/ops/rules/audit"
 	"github.com/dbbot/dbbot/ops/testkit"
 )
 

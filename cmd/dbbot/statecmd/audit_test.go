@@ -19,8 +19,8 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/rules/audit"
+	"github.com/dbbot/dbbot/ops/state/storage"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -29,7 +29,7 @@ import (
 type installation struct {
 	url            string
 	vars           map[string]string
-	store          *statedb.Store
+	store          *storage.Store
 	key            audit.Key
 	checkpointFile string // the file of checkpoints
 	dir            string // the folder of the configuration and of the exports
@@ -45,7 +45,7 @@ func newInstallation(t *testing.T) *installation {
 	a.vars = map[string]string{"DATABASE_URL": a.url, "DBBOT_STATE_URL": a.url, "DBBOT_AUDIT_KEY": programtest.AuditKey, "POINTS": a.checkpointFile}
 	a.writeFile(t, "dbbot.yml", "databases: [{name: orders, environment: production, url: \"${DATABASE_URL}\"}]\nstate: {url: \"${DBBOT_STATE_URL}\"}\n"+
 		"audit: {key: \"${DBBOT_AUDIT_KEY}\", file: \"${POINTS}\"}\n")
-	if a.store, err = statedb.Open(t.Context(), statedb.Options{URL: ops.Secret(a.url), AuditKey: key, Version: "test"}); err != nil {
+	if a.store, err = storage.Open(t.Context(), storage.Options{URL: ops.Secret(a.url), AuditKey: key, Version: "test"}); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(a.store.Close)

@@ -9,9 +9,9 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/state"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/postgres/privateserver"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/pg/privateserver"
+	"github.com/dbbot/dbbot/ops/rules/audit"
+	"github.com/dbbot/dbbot/ops/state/storage"
 )
 
 // destination is the database that gets dbbot's own tables. dbbot uses a private server as soon as its data exist. So a new
@@ -20,7 +20,7 @@ type destination struct {
 	url       ops.Secret
 	serverDir string         // the folder in which the private server runs now; empty for any other server
 	draft     *draftFolder   // nil unless the private server is new
-	store     *statedb.Store // nil unless the database is open
+	store     *storage.Store // nil unless the database is open
 }
 
 // newDestination creates nothing. Without state.url, it chooses the private server, even if the first database has dbbot's tables.
@@ -52,7 +52,7 @@ func (d *destination) open(ctx context.Context, cfg config.Config, key audit.Key
 	}
 
 	cfg.State.URL = d.url
-	d.store, err = state.OpenOn(ctx, server, cfg, statedb.Options{AuditKey: key})
+	d.store, err = state.OpenOn(ctx, server, cfg, storage.Options{AuditKey: key})
 	return err
 }
 

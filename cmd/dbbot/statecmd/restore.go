@@ -14,12 +14,12 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/state"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/service"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
-	"github.com/dbbot/dbbot/ops/postgres/privateserver"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/pg/privateserver"
+	"github.com/dbbot/dbbot/ops/rules/audit"
+	"github.com/dbbot/dbbot/ops/state/storage"
 )
 
 type stateRestoreCommand struct {
@@ -209,14 +209,14 @@ func moveRestoredTables(ctx context.Context, p *terminal.Process, cfg config.Con
 	defer to.store.Pool().Exec(context.WithoutCancel(ctx), "DROP DATABASE "+restoredDatabase+" WITH (FORCE)")
 
 	cfg.State.URL = ops.Secret(strings.Replace(to.url.Reveal(), "/postgres?", "/"+restoredDatabase+"?", 1))
-	from, err := state.OpenOn(ctx, nil, cfg, statedb.Options{AuditKey: key})
+	from, err := state.OpenOn(ctx, nil, cfg, storage.Options{AuditKey: key})
 	if err != nil {
 		return err
 	}
 	defer from.Close()
 
-	err = statedb.CheckAuditKey(ctx, from.Pool(), key)
-	if errors.Is(err, statedb.ErrWrongAuditKey) {
+	err = storage.CheckAuditKey(ctx, from.Pool(), key)
+	if errors.Is(err, storage.ErrWrongAuditKey) {
 		return newOtherAuditKeyError(cfg)
 	}
 	if err != nil {

@@ -13,9 +13,9 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/state"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/postgres/privateserver"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/pg/privateserver"
+	"github.com/dbbot/dbbot/ops/rules/audit"
+	"github.com/dbbot/dbbot/ops/state/storage"
 )
 
 type StateCommand struct {
@@ -100,7 +100,7 @@ func (s stateMoveCommand) loadOldAndNewConfig(
 
 // moveState copies all tables, verifies the copied audit log, and only then switches to the copy. A new private server
 // is published before the old tables are given up, so that dbbot finds complete tables after a kill at any moment.
-func moveState(ctx context.Context, p *terminal.Process, from *statedb.Store, newConfig config.Config, key audit.Key) error {
+func moveState(ctx context.Context, p *terminal.Process, from *storage.Store, newConfig config.Config, key audit.Key) error {
 	to := newDestination(newConfig)
 	defer to.close()
 	if err := to.open(ctx, newConfig, key); err != nil {
@@ -120,14 +120,14 @@ func moveState(ctx context.Context, p *terminal.Process, from *statedb.Store, ne
 }
 
 // hasActiveTables returns false if the tables were given up, and if that cannot be found out.
-func hasActiveTables(ctx context.Context, store *statedb.Store) (exist bool) {
+func hasActiveTables(ctx context.Context, store *storage.Store) (exist bool) {
 	const sql = "SELECT to_regnamespace('dbbot') IS NOT NULL"
 	err := store.Pool().QueryRow(context.WithoutCancel(ctx), sql).Scan(&exist)
 	return err == nil && exist
 }
 
 // verifyCopy accepts an audit log that has never had an entry.
-func verifyCopy(ctx context.Context, p *terminal.Process, copied *statedb.Store, key audit.Key) error {
+func verifyCopy(ctx context.Context, p *terminal.Process, copied *storage.Store, key audit.Key) error {
 	const unusedSQL = "SELECT seq = 0 AND NOT EXISTS (SELECT FROM dbbot.audit) FROM dbbot.audit_head"
 	var isUnused bool
 	if err := copied.Pool().QueryRow(ctx, unusedSQL).Scan(&isUnused); err != nil || isUnused {

@@ -11,8 +11,8 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/state"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/postgres/privateserver"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/pg/privateserver"
+	"github.com/dbbot/dbbot/ops/state/storage"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -33,7 +33,7 @@ func newWithPrivateServer(t *testing.T) *installation {
 }
 
 // openState reads the current configuration, and opens its state database.
-func (in *installation) openState(t *testing.T) (config.Config, *statedb.Store) {
+func (in *installation) openState(t *testing.T) (config.Config, *storage.Store) {
 	t.Helper()
 	cfg, err := config.Load(filepath.Join(in.dir, "dbbot.yml"), configtest.NewEnvironment(in.vars), config.Need{})
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/cli"
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/amazon"
+	"github.com/dbbot/dbbot/ops/pg/amazon"
 
 	"golang.org/x/term"
 )

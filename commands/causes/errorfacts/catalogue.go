@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/catalog"
-	"github.com/dbbot/dbbot/ops/postgres/errorcause"
+	"github.com/dbbot/dbbot/ops/pg/catalog"
+	"github.com/dbbot/dbbot/ops/pg/errorcause"
 )
 
 // Catalogue is what a database knows about the names in an error.

@@ -9,12 +9,12 @@ import (
 	"strconv"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/catalog"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/history"
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/postgres/ask"
-	"github.com/dbbot/dbbot/ops/postgres/errorcause"
+	"github.com/dbbot/dbbot/ops/migrations/history"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/pg/catalog"
+	"github.com/dbbot/dbbot/ops/pg/errorcause"
+	"github.com/dbbot/dbbot/ops/status/postgres"
+	"github.com/dbbot/dbbot/ops/status/postgres/ask"
 )
 
 // Report is what one database knows about an error.
@@ -97,8 +97,8 @@ func (r Reader) readPrismaHistory(ctx context.Context, database string) PrismaHi
 		return PrismaHistory{}
 	}
 	source, _ := config.History.(history.Source)
-	if source.Tool != migrate.Prisma {
-		source = history.NewBriefSource(migrate.Prisma, migrate.HistoryTable{}, database, cmp.Or(config.MigrateURL, config.URL))
+	if source.Tool != planner.Prisma {
+		source = history.NewBriefSource(planner.Prisma, planner.HistoryTable{}, database, cmp.Or(config.MigrateURL, config.URL))
 	}
 	source.ReadsFailureLog = true
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/loss"
+	"github.com/dbbot/dbbot/ops/backup/loss"
 	"github.com/dbbot/dbbot/ops/testkit"
 )
 

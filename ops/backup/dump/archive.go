@@ -10,12 +10,12 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
 	"github.com/dbbot/dbbot/ops/backup/rowhash"
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
-	"github.com/dbbot/dbbot/ops/pgtools"
+	"github.com/dbbot/dbbot/ops/pg/archive"
+	"github.com/dbbot/dbbot/ops/pg/catalog/ownership"
+	"github.com/dbbot/dbbot/ops/pg/clients"
 )
 
 // dumpArchive dumps the database into the store, and returns the contents of the archive.
@@ -98,7 +98,7 @@ func (b *backupRun) runSingleDump(ctx context.Context, w io.Writer, onMessage fu
 			b.releaseSnapshot()
 		}
 	}
-	return pgtools.Run(ctx, c)
+	return clients.Run(ctx, c)
 }
 
 // markIfTablesLocked recognizes the first message after pg_dump has locked its tables.
@@ -198,14 +198,14 @@ func (b *backupRun) checkStoredSizes(ctx context.Context) error {
 // password hashes only if the role may read them and the file is encrypted.
 func (b *backupRun) dumpGlobals(ctx context.Context) error {
 	b.manifest.HasPasswords = b.preflight.preview.HasPasswords
-	args := []string{"--globals-only", "--database=" + pgtools.DatabaseConninfo(b.preflight.preview.Server.DatabaseName)}
+	args := []string{"--globals-only", "--database=" + clients.DatabaseConninfo(b.preflight.preview.Server.DatabaseName)}
 	if !b.manifest.HasPasswords {
 		args = append(args, "--no-role-passwords")
 	}
 	stored, err := b.storeFile(ctx, "globals.sql", "sql", 0, func(ctx context.Context, u *upload) error {
 		c := b.newCommand(b.preflight.programs.DumpAllPath, args...)
 		c.Stdout = u
-		return pgtools.Run(ctx, c)
+		return clients.Run(ctx, c)
 	})
 	if err != nil {
 		return err

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/dbbot/dbbot/ops/pgtools"
+	"github.com/dbbot/dbbot/ops/pg/clients"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -29,7 +29,7 @@ func BenchmarkBackupAgainstPgDump(b *testing.B) {
 	url := newDatabase(b, clustertest.ShopSQL(benchmarkMegabytes())...)
 	server, err := clustertest.FindBinaries(b.Context())
 	testkit.FailOnError(b, err)
-	p, err := pgtools.FindProgramsOrNewer(server.Major)
+	p, err := clients.FindProgramsOrNewer(server.Major)
 	testkit.FailOnError(b, err)
 	if _, err := exec.LookPath("zstd"); err != nil {
 		b.Skip(err)
@@ -37,8 +37,8 @@ func BenchmarkBackupAgainstPgDump(b *testing.B) {
 	native := func(shell string) func() {
 		return func() {
 			to := filepath.Join(b.TempDir(), "native")
-			c := pgtools.Command{Path: "/bin/bash", Args: []string{"-c", "set -o pipefail; " + shell, p.DumpPath, url, to}}
-			if err := pgtools.Run(b.Context(), c); err != nil {
+			c := clients.Command{Path: "/bin/bash", Args: []string{"-c", "set -o pipefail; " + shell, p.DumpPath, url, to}}
+			if err := clients.Run(b.Context(), c); err != nil {
 				b.Fatal(err)
 			}
 			os.RemoveAll(to)

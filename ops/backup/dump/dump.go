@@ -10,13 +10,13 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/catalogue"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
 	"github.com/dbbot/dbbot/ops/backup/rowhash"
-	"github.com/dbbot/dbbot/ops/migrate/history"
-	"github.com/dbbot/dbbot/ops/pgtools"
+	"github.com/dbbot/dbbot/ops/migrations/history"
+	"github.com/dbbot/dbbot/ops/pg/archive"
+	"github.com/dbbot/dbbot/ops/pg/clients"
 
 	"golang.org/x/sync/errgroup"
 )
@@ -39,7 +39,7 @@ type Options struct {
 
 	// Only tests set these fields.
 	timeouts *timeouts
-	programs *pgtools.Programs // replace the installed programs
+	programs *clients.Programs // replace the installed programs
 }
 
 type timeouts struct {
@@ -66,11 +66,11 @@ func (o Options) timeoutsOrDefault() timeouts { return *cmp.Or(o.timeouts, &defa
 
 func (o Options) printableName() string { return ops.PrintableName(o.Database) }
 
-func (o Options) findPrograms(major int) (pgtools.Programs, error) {
+func (o Options) findPrograms(major int) (clients.Programs, error) {
 	if o.programs != nil {
 		return *o.programs, nil
 	}
-	return pgtools.FindProgramsOrNewer(major)
+	return clients.FindProgramsOrNewer(major)
 }
 
 // The phases in their order. A name of whom dbbot waits for follows PhaseWaiting.
@@ -238,7 +238,7 @@ func (b *backupRun) closeSessions() {
 	b.preflight.close()
 }
 
-func (b *backupRun) newCommand(path string, args ...string) pgtools.Command {
+func (b *backupRun) newCommand(path string, args ...string) clients.Command {
 	c := b.preflight.newCommand(applicationName(b.id))
 	c.Path, c.Args = path, args
 	return c

@@ -14,8 +14,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/pgtools"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/pg/clients"
+	"github.com/dbbot/dbbot/ops/pg/connect"
 )
 
 // explainFailure explains for people why there is no backup, and which files remain. If err contains several errors,
@@ -33,7 +33,7 @@ func (b *backupRun) explainFailure(ctx context.Context, err error) error {
 
 // isTemporary reports whether a connection or a lock has ended the backup, so that a later attempt may succeed.
 func (b *backupRun) isTemporary(err error) bool {
-	if failure, hasProgramFailed := errors.AsType[*pgtools.Failure](err); hasProgramFailed {
+	if failure, hasProgramFailed := errors.AsType[*clients.Failure](err); hasProgramFailed {
 		return b.isConflict(err) || b.hasWaitedForLocks() || hasLostConnection(failure)
 	}
 	if faults, isList := errors.AsType[Faults](err); isList {
@@ -57,7 +57,7 @@ func (b *backupRun) describeLeftovers(err error) string {
 func (b *backupRun) explainCause(ctx context.Context, err error) *ops.Error {
 	name := b.options.printableName()
 	fault := &ops.Error{Message: "The backup of " + name + " failed: " + formatReason(err), Hint: hintForSQLState(err), Cause: err}
-	failure, hasProgramFailed := errors.AsType[*pgtools.Failure](err)
+	failure, hasProgramFailed := errors.AsType[*clients.Failure](err)
 	store, isStoreError := errors.AsType[storeError](err)
 	shown, isExplained := errors.AsType[*ops.Error](err)
 	damage, isDamaged := errors.AsType[damagedArchiveError](err)
@@ -126,7 +126,7 @@ func (b *backupRun) explainLockTimeout(fault *ops.Error) {
 
 // explainProgramFailure explains the failure of a client program with its own messages. The programs report in English here,
 // but the server's messages have the language of lc_messages. Only names and statements in them can be recognized.
-func (b *backupRun) explainProgramFailure(fault *ops.Error, failure *pgtools.Failure) {
+func (b *backupRun) explainProgramFailure(fault *ops.Error, failure *clients.Failure) {
 	output := strings.Join(failure.StderrTail, "\n")
 	fault.Hint = ""
 	switch {
@@ -165,7 +165,7 @@ var connectionMessages = []string{
 	"Is the server running", "the database system is", "timeout expired",
 }
 
-func hasLostConnection(failure *pgtools.Failure) bool {
+func hasLostConnection(failure *clients.Failure) bool {
 	output := strings.Join(failure.StderrTail, "\n")
 	return slices.ContainsFunc(connectionMessages, func(part string) bool { return strings.Contains(output, part) })
 }
@@ -182,7 +182,7 @@ func (b *backupRun) isConflict(err error) bool {
 	if _, haveTablesChanged := errors.AsType[changedTablesError](err); haveTablesChanged {
 		return true
 	}
-	failure, hasProgramFailed := errors.AsType[*pgtools.Failure](err)
+	failure, hasProgramFailed := errors.AsType[*clients.Failure](err)
 	if !hasProgramFailed || failure.Signal != 0 || b.hasWaitedForLocks() || hasLostConnection(failure) {
 		return false
 	}

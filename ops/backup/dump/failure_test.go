@@ -14,7 +14,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/pgtools"
+	"github.com/dbbot/dbbot/ops/pg/clients"
 	"github.com/dbbot/dbbot/ops/testkit"
 )
 
@@ -151,12 +151,12 @@ func TestManifestRowCountsComeFromArchive(t *testing.T) {
 // replaceProgram replaces a client program with a script, which finds the real program in $REAL.
 func (f *fixture) replaceProgram(t *testing.T, program, text string) {
 	t.Helper()
-	p, err := pgtools.FindProgramsOrNewer(15)
+	p, err := clients.FindProgramsOrNewer(15)
 	testkit.FailOnError(t, err)
 	f.replaceProgramIn(t, p, program, text)
 }
 
-func (f *fixture) replaceProgramIn(t *testing.T, p pgtools.Programs, program, text string) {
+func (f *fixture) replaceProgramIn(t *testing.T, p clients.Programs, program, text string) {
 	t.Helper()
 	path := map[string]*string{"pg_dump": &p.DumpPath, "pg_dumpall": &p.DumpAllPath}[program]
 	script := "#!/bin/bash\nREAL=" + *path + "\n" + text + "\n"

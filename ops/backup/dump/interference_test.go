@@ -19,8 +19,8 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/history"
+	"github.com/dbbot/dbbot/ops/migrations/history"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -203,21 +203,21 @@ func TestBackupWaitsForMigrationLocksAndNamesHolder(t *testing.T) {
 	url := shopTemplate.NewDatabase(t)
 	name := url[strings.LastIndex(url, "/")+1:]
 	name, _, _ = strings.Cut(name, "?")
-	golang := &backupRun{options: Options{History: history.Source{Tool: migrate.GolangMigrate}}, preflight: &preflightCheck{lockSession: clustertest.Connect(t, url), serverLocation: serverLocation{searchPath: "public"}}}
+	golang := &backupRun{options: Options{History: history.Source{Tool: planner.GolangMigrate}}, preflight: &preflightCheck{lockSession: clustertest.Connect(t, url), serverLocation: serverLocation{searchPath: "public"}}}
 	golang.preflight.preview.Server.DatabaseName = name
 	ids := golang.migrationToolLockKeys(t.Context())
 	if len(ids) != 2 {
 		t.Fatalf("lock keys = %v, want 2", ids)
 	}
-	golang.options.History.Table = migrate.HistoryTable{Schema: "ops", Name: "billing"}
-	if own := golang.migrationToolLockKeys(t.Context()); !slices.Equal(own, migrate.GolangMigrate.Definition().LockKeys(name, migrate.HistoryTable{Schema: "ops", Name: "billing"})) || slices.Equal(own, ids) {
+	golang.options.History.Table = planner.HistoryTable{Schema: "ops", Name: "billing"}
+	if own := golang.migrationToolLockKeys(t.Context()); !slices.Equal(own, planner.GolangMigrate.Definition().LockKeys(name, planner.HistoryTable{Schema: "ops", Name: "billing"})) || slices.Equal(own, ids) {
 		t.Errorf("lock keys for another history table = %v, want that table's own", own)
 	}
 	for _, test := range []struct {
-		tool migrate.Tool
+		tool planner.Tool
 		id   int64
 		ours bool
-	}{{"", ops.DatabaseLockKey, true}, {"golang-migrate", ids[0], false}, {"golang-migrate", ids[1], false}, {"prisma", migrate.Prisma.Definition().LockKeys("", migrate.HistoryTable{})[0], false}} {
+	}{{"", ops.DatabaseLockKey, true}, {"golang-migrate", ids[0], false}, {"golang-migrate", ids[1], false}, {"prisma", planner.Prisma.Definition().LockKeys("", planner.HistoryTable{})[0], false}} {
 		w := newFixture(t, url)
 		w.History.Tool, w.timeouts.advisoryLock = test.tool, 300*time.Millisecond
 		pid, conn := openSessionWith(t, url, fmt.Sprintf("SELECT pg_advisory_lock(%d)", test.id))

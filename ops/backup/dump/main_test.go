@@ -22,7 +22,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/store"
-	"github.com/dbbot/dbbot/ops/pgtools"
+	"github.com/dbbot/dbbot/ops/pg/clients"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -251,12 +251,12 @@ func (f *fixture) restoreIntoNewDatabase(tb testing.TB, m backup.Manifest) strin
 
 func (f *fixture) restoreInto(tb testing.TB, m backup.Manifest, url string) {
 	tb.Helper()
-	p, err := pgtools.FindProgramsOrNewer(m.Server.Major)
+	p, err := clients.FindProgramsOrNewer(m.Server.Major)
 	if err != nil {
 		tb.Fatal(err)
 	}
-	c := pgtools.Command{Path: p.RestorePath, Args: []string{"--exit-on-error"}, URL: ops.Secret(url), Stdin: f.openDecoded(tb, m.ID, m.Archive)}
-	if err := pgtools.Run(tb.Context(), c); err != nil {
+	c := clients.Command{Path: p.RestorePath, Args: []string{"--exit-on-error"}, URL: ops.Secret(url), Stdin: f.openDecoded(tb, m.ID, m.Archive)}
+	if err := clients.Run(tb.Context(), c); err != nil {
 		tb.Fatal(err)
 	}
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -93,7 +93,7 @@ const namesSQL = `CREATE TABLE logs (id int PRIMARY KEY);
 func TestNamesOfWithoutRowsSaveMoreInDoubt(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, newDatabase(t, namesSQL))
-	f.History.Tool = migrate.GolangMigrate
+	f.History.Tool = planner.GolangMigrate
 	f.History.Table.Name = "versions"
 
 	for _, tt := range []struct{ names, want, warning string }{

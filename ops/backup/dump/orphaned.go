@@ -14,7 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/catalogue"
 	"github.com/dbbot/dbbot/ops/backup/workdir"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/pg/connect"
 )
 
 const removeOrphanedTimeout = 2 * time.Minute

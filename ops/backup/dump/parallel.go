@@ -20,9 +20,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup/workdir"
-	"github.com/dbbot/dbbot/ops/pgtools"
+	"github.com/dbbot/dbbot/ops/pg/archive"
+	"github.com/dbbot/dbbot/ops/pg/clients"
 )
 
 // pg_dump can use several sessions only if it writes a folder. dbbot reads the files of this folder while they grow,
@@ -56,7 +56,7 @@ func (b *backupRun) runParallelDump(ctx context.Context, w io.Writer, onActivity
 	g.Go(func() error {
 		defer stopWatching()
 		defer b.releaseSnapshot() // nobody knows when the last worker has imported it
-		err := pgtools.Run(ctx, c)
+		err := clients.Run(ctx, c)
 		folder.isComplete.Store(err == nil)
 		return err
 	})

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dbbot/dbbot/ops/archive"
+	"github.com/dbbot/dbbot/ops/pg/archive"
 	"github.com/dbbot/dbbot/ops/testkit"
 )
 

@@ -13,8 +13,8 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
-	"github.com/dbbot/dbbot/ops/pgtools"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/pg/clients"
+	"github.com/dbbot/dbbot/ops/pg/connect"
 
 	"filippo.io/age"
 	"github.com/jackc/pgx/v5"
@@ -68,8 +68,8 @@ func Preflight(ctx context.Context, o Options) (Preview, error) {
 	return s.preview, s.combineFaults(o)
 }
 
-func (p *preflightCheck) newCommand(application string) pgtools.Command {
-	return pgtools.Command{
+func (p *preflightCheck) newCommand(application string) clients.Command {
+	return clients.Command{
 		URL:             p.url,
 		Endpoint:        p.serverLocation.Endpoint,
 		ApplicationName: application,
@@ -85,7 +85,7 @@ type preflightCheck struct {
 	lockSession     *pgx.Conn  // nil if the connection failed
 	applicationName string     // of lockSession
 	serverLocation  serverLocation
-	programs        pgtools.Programs
+	programs        clients.Programs
 	copyProgress    *copyProgress
 	omission        inventory.Omission
 	recipients      []age.Recipient

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/pg/connect"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -95,7 +95,7 @@ func TestBackupRunsNoUserFunctionsFromSearchPath(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, newDatabase(t, append(shopSQL, "CREATE FUNCTION joined(name, name) RETURNS text LANGUAGE plpgsql AS 'BEGIN RAISE EXCEPTION ''it was run''; END'",
 		"CREATE OPERATOR || (FUNCTION = joined, LEFTARG = name, RIGHTARG = name)", "CREATE VIEW schema_migrations AS SELECT joined('', '')::bigint AS version, false AS dirty")...))
-	w.History.Tool = migrate.GolangMigrate
+	w.History.Tool = planner.GolangMigrate
 	if m := w.takeBackup(t); m.Migration != nil {
 		t.Errorf("migration state = %+v, want none from a view", m.Migration)
 	}

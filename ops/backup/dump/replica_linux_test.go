@@ -16,8 +16,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/pgtools"
-	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/pg/clients"
+	"github.com/dbbot/dbbot/ops/pg/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -51,7 +51,7 @@ func startReplica(t *testing.T, primary *privateserver.Cluster) string {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	programs, err := pgtools.FindProgramsOrNewer(primary.Binaries.Major)
+	programs, err := clients.FindProgramsOrNewer(primary.Binaries.Major)
 	testkit.FailOnError(t, err)
 	adminURL := primary.URL("postgres")
 	copied := exec.CommandContext(t.Context(), filepath.Join(filepath.Dir(programs.DumpPath), "pg_basebackup"), "--pgdata="+dir+"/data", "--write-recovery-conf", "--checkpoint=fast", "--no-sync", "--dbname="+adminURL)

@@ -11,8 +11,8 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/migrate/history"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/migrations/history"
+	"github.com/dbbot/dbbot/ops/pg/connect"
 
 	"github.com/jackc/pgx/v5"
 )

@@ -14,10 +14,10 @@ import (
 
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/history"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
-	"github.com/dbbot/dbbot/ops/toolhistory"
+	"github.com/dbbot/dbbot/ops/migrations/history"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/pg/toolhistory"
 )
 
 // snapshot is the transaction that exported the snapshot for pg_dump.
@@ -142,7 +142,7 @@ func readMigrationState(ctx context.Context, tx pgx.Tx, source history.Source) (
 		return nil, err
 	}
 
-	status := migrate.MigrationSet{Tool: source.Tool}.CompareWith(reading.History)
+	status := planner.MigrationSet{Tool: source.Tool}.CompareWith(reading.History)
 	if reading.TableMissing && status.CurrentVersion == "" {
 		return nil, nil
 	}

@@ -16,7 +16,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -39,7 +39,7 @@ func TestBackupMatchesItsManifestAndRestoresWithPgRestore(t *testing.T) {
 			url := shopTemplate.NewDatabase(t)
 			clustertest.Exec(t, url, "CREATE TABLE schema_migrations (version bigint, dirty bool)", "INSERT INTO schema_migrations VALUES (12, false)")
 			w := newFixture(t, url)
-			w.ParallelSessions, w.History.Tool = test.parallel, migrate.GolangMigrate
+			w.ParallelSessions, w.History.Tool = test.parallel, planner.GolangMigrate
 			if test.isUnencrypted {
 				w.Recipients = nil
 			}
@@ -77,7 +77,7 @@ func TestManifestHasHighestSupabaseMigrationVersion(t *testing.T) {
 	url := shopTemplate.NewDatabase(t)
 	clustertest.Exec(t, url, "CREATE SCHEMA supabase_migrations", "CREATE TABLE supabase_migrations.schema_migrations (version text PRIMARY KEY)", "INSERT INTO supabase_migrations.schema_migrations VALUES ('20240102000000'), ('20240101000000')")
 	w := newFixture(t, url)
-	w.History.Tool = migrate.Supabase
+	w.History.Tool = planner.Supabase
 	if m := w.takeBackup(t); m.Migration == nil || *m.Migration != (backup.MigrationState{Tool: "supabase", Version: "20240102000000"}) {
 		t.Errorf("migration state = %+v, want version 20240102000000", m.Migration)
 	}
@@ -88,7 +88,7 @@ func TestManifestNamesConfiguredHistoryWithItsSchema(t *testing.T) {
 	url := clustertest.NewDatabase(t)
 	clustertest.Exec(t, url, "CREATE TABLE versions AS SELECT 4::bigint AS version, false AS dirty")
 	w := newFixture(t, url)
-	w.History.Tool = migrate.GolangMigrate
+	w.History.Tool = planner.GolangMigrate
 	w.History.Table.Name = "versions"
 
 	if m := w.takeBackup(t); m.Migration == nil || m.Migration.Table.String() != "public.versions" {

@@ -6,18 +6,18 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/archive"
-	"github.com/dbbot/dbbot/ops/pgtools"
+	"github.com/dbbot/dbbot/ops/pg/archive"
+	"github.com/dbbot/dbbot/ops/pg/clients"
 	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // runPgDump dumps a database with pg_dump alone.
 func runPgDump(tb testing.TB, url string, args ...string) []byte {
 	tb.Helper()
-	p, err := pgtools.FindProgramsOrNewer(15)
+	p, err := clients.FindProgramsOrNewer(15)
 	testkit.FailOnError(tb, err)
 	var out bytes.Buffer
-	if err := pgtools.Run(tb.Context(), pgtools.Command{Path: p.DumpPath, Args: append([]string{"--format=custom"}, args...), URL: ops.Secret(url), Stdout: &out}); err != nil {
+	if err := clients.Run(tb.Context(), clients.Command{Path: p.DumpPath, Args: append([]string{"--format=custom"}, args...), URL: ops.Secret(url), Stdout: &out}); err != nil {
 		tb.Fatal(err)
 	}
 	return out.Bytes()

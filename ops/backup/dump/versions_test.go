@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/pgtools"
-	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/pg/clients"
+	"github.com/dbbot/dbbot/ops/pg/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -66,7 +66,7 @@ func TestBackupOfOtherPostgresVersionsCanBeRestored(t *testing.T) {
 		}
 		t.Run(strconv.Itoa(binaries.Major)+" omits rows", func(t *testing.T) {
 			w := newFixture(t, url)
-			p, err := pgtools.FindProgramsOrNewer(binaries.Major)
+			p, err := clients.FindProgramsOrNewer(binaries.Major)
 			if err != nil {
 				t.Fatal(err)
 			}

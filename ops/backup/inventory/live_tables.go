@@ -8,7 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/pg/connect"
 )
 
 const deletionsSQL = "SELECT schemaname || '.' || relname, n_tup_del FROM pg_catalog.pg_stat_user_tables"

@@ -11,7 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/pgtools"
+	"github.com/dbbot/dbbot/ops/pg/clients"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -22,11 +22,11 @@ func TestMain(m *testing.M) { os.Exit(clustertest.Run(m)) }
 var richSchemaSQL string
 
 // findPrograms returns PostgreSQL's client programs for the server's version.
-func findPrograms(tb testing.TB) pgtools.Programs {
+func findPrograms(tb testing.TB) clients.Programs {
 	tb.Helper()
 	server, err := clustertest.FindBinaries(tb.Context())
 	testkit.FailOnError(tb, err)
-	programs, err := pgtools.FindProgramsOrNewer(server.Major)
+	programs, err := clients.FindProgramsOrNewer(server.Major)
 	testkit.FailOnError(tb, err)
 	return programs
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/toolhistory"
+	"github.com/dbbot/dbbot/ops/pg/toolhistory"
 )
 
 type Preview struct {

@@ -1,10 +1,9 @@
 // Package restore has the types that all restores share: Source, Target, Preview, Report, and the Mark on a database.
-// Read restore.go first, then restorer/restore.go, which leads through a whole restore. The packages below do the
+// Read restore.go first, then procedure/restore.go, which leads through a whole restore. The packages below do the
 // work, and each imports only those that follow it in this list:
 //
-//	restorer   chooses the kind of a restore, runs it, and undoes it
+//	procedure  chooses the kind of a restore, runs it, and undoes it
 //	verify     proves that a backup can be restored
-//	swap       exchanges a restored database for the live one
 //	inplace    replaces the application inside the live database, at Supabase
 //	load       fills a scratch database from an archive, and compares it with the manifest
 //	preflight  finds out what a restore would do, and what prevents it
@@ -23,7 +22,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/postgres/scratchserver"
+	"github.com/dbbot/dbbot/ops/pg/scratchserver"
 )
 
 type Source struct {

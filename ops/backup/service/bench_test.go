@@ -12,7 +12,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/pgtools"
+	"github.com/dbbot/dbbot/ops/pg/clients"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -26,7 +26,7 @@ func BenchmarkNightAgainstPgDumpAndRestore(b *testing.B) {
 	}
 	binaries, err := clustertest.FindBinaries(b.Context())
 	testkit.FailOnError(b, err)
-	programs, err := pgtools.FindProgramsOrNewer(binaries.Major)
+	programs, err := clients.FindProgramsOrNewer(binaries.Major)
 	testkit.FailOnError(b, err)
 
 	server := clustertest.Start(b, map[string]string{"shared_buffers": "256MB", "max_wal_size": "4GB"})
@@ -36,7 +36,7 @@ func BenchmarkNightAgainstPgDumpAndRestore(b *testing.B) {
 	shell := func(script string) func() {
 		return func() {
 			args := []string{"-c", "set -eo pipefail; " + script, programs.DumpPath, url, dir, programs.RestorePath, server.URL("theirs")}
-			if err := pgtools.Run(b.Context(), pgtools.Command{Path: "/bin/bash", Args: args, OnStderrLine: func(line string) { b.Log(line) }}); err != nil {
+			if err := clients.Run(b.Context(), clients.Command{Path: "/bin/bash", Args: args, OnStderrLine: func(line string) { b.Log(line) }}); err != nil {
 				b.Fatal(err)
 			}
 		}
@@ -81,7 +81,7 @@ func BenchmarkDistantBackupAgainstPgDumpAndRestore(b *testing.B) {
 	admin := server.URL("postgres")
 	s, network := newDistantService(b, server, 300)
 	network.SetRoundTripTime(20 * time.Millisecond)
-	programs, err := pgtools.FindProgramsOrNewer(server.Binaries.Major)
+	programs, err := clients.FindProgramsOrNewer(server.Binaries.Major)
 	testkit.FailOnError(b, err)
 
 	file := filepath.Join(b.TempDir(), "dump")

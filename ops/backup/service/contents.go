@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/dump"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // StoreContents lists what a store holds of one database at the time ReadAt.

@@ -9,8 +9,8 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/restore/load"
-	"github.com/dbbot/dbbot/ops/postgres/scratchdb"
-	"github.com/dbbot/dbbot/ops/postgres/scratchserver"
+	"github.com/dbbot/dbbot/ops/pg/scratchdb"
+	"github.com/dbbot/dbbot/ops/pg/scratchserver"
 )
 
 // awaitVerification is how long CopyTables waits if the first backup of a database is not verified yet.

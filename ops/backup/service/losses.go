@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/loss"
+	"github.com/dbbot/dbbot/ops/backup/loss"
 )
 
 // UpdateLosses applies steps to the record of a database's losses, and stores what they change. It always protects the

@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/pgtools"
-	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/pg/clients"
+	"github.com/dbbot/dbbot/ops/pg/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -86,15 +86,15 @@ func expandTemplate(r *rand.Rand, text string) string {
 
 // startRestoreServer returns another server for restores. Its version is that of the programs in DBBOT_OTHER_POSTGRES, or the same
 // as the original's.
-func startRestoreServer(t *testing.T, like privateserver.Binaries) (url func(string) string, programs pgtools.Programs) {
+func startRestoreServer(t *testing.T, like privateserver.Binaries) (url func(string) string, programs clients.Programs) {
 	t.Helper()
-	programs, err := pgtools.FindProgramsOrNewer(like.Major)
+	programs, err := clients.FindProgramsOrNewer(like.Major)
 	testkit.FailOnError(t, err)
 	if folder := os.Getenv("DBBOT_OTHER_POSTGRES"); !testkit.IsShortened(t) && folder != "" {
 		if like, err = privateserver.InspectBinaries(t.Context(), folder); err != nil {
 			t.Fatal(err)
 		}
-		programs = pgtools.Programs{DumpPath: filepath.Join(folder, "pg_dump"), RestorePath: filepath.Join(folder, "pg_restore")}
+		programs = clients.Programs{DumpPath: filepath.Join(folder, "pg_dump"), RestorePath: filepath.Join(folder, "pg_restore")}
 	}
 	server, err := clustertest.StartWithoutCleanup(like, nil)
 	if err != nil {
@@ -113,7 +113,7 @@ func TestRestoreGivesSameDatabaseAsPgRestore(t *testing.T) {
 	version, err := clustertest.FindBinaries(t.Context())
 	testkit.FailOnError(t, err)
 	targetURL, programs := startRestoreServer(t, version)
-	same, err := pgtools.FindProgramsOrNewer(version.Major) // the version that dbbot uses for the dump, because a newer one lists the rights in ALL separately
+	same, err := clients.FindProgramsOrNewer(version.Major) // the version that dbbot uses for the dump, because a newer one lists the rights in ALL separately
 	testkit.FailOnError(t, err)
 	for _, url := range []string{server.URL("postgres"), targetURL("postgres")} {
 		clustertest.Exec(t, url, "CREATE ROLE reader", "CREATE ROLE writer")
@@ -197,7 +197,7 @@ const valuesSQL = `SELECT coalesce(string_agg(query_to_xml(format('SELECT t::tex
 	FROM pg_class c WHERE relkind IN ('r', 'p', 'm') AND relispopulated AND NOT relispartition AND relnamespace::regnamespace::text IN ('app', '"app"')`
 
 // dumpAsSortedLines returns a whole database as sorted lines, as PostgreSQL writes it. Rows can have any order.
-func dumpAsSortedLines(t *testing.T, run func(string, ...string) string, programs pgtools.Programs, url, name string) string {
+func dumpAsSortedLines(t *testing.T, run func(string, ...string) string, programs clients.Programs, url, name string) string {
 	t.Helper()
 	lines := strings.Split(run(programs.DumpPath, "-C", "-d", url), "\n")
 	lines = append(lines, strings.Split(clustertest.QueryText(t, url, valuesSQL), "\n")...)

@@ -12,16 +12,16 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/catalogue"
 	"github.com/dbbot/dbbot/ops/backup/dump"
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/restore/dbserver"
 	"github.com/dbbot/dbbot/ops/backup/restore/preflight"
-	"github.com/dbbot/dbbot/ops/backup/restore/restorer"
+	"github.com/dbbot/dbbot/ops/backup/restore/procedure"
 	"github.com/dbbot/dbbot/ops/backup/roles"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 type Destination struct {
@@ -51,7 +51,7 @@ func (s *Service) PreviewRestore(ctx context.Context, database string, id backup
 	if err != nil {
 		return restore.Preview{}, err
 	}
-	preview, err := restorer.PreviewRestore(ctx, restore.Source{Backup: b, Store: o.store, Identity: config.Identity},
+	preview, err := procedure.PreviewRestore(ctx, restore.Source{Backup: b, Store: o.store, Identity: config.Identity},
 		target)
 	return preview, markRetryableIfUnreachable(err)
 }
@@ -89,7 +89,7 @@ func (s *Service) Restore(
 	defer leased.release()
 
 	target.MaxRemovedUsers = destination.MaxRemovedUsers
-	report, err := restorer.Restore(ctx, leased.Source, target, progress)
+	report, err := procedure.Restore(ctx, leased.Source, target, progress)
 	report.Notes = append(report.Notes, leased.notes...)
 
 	if err == nil && !leased.Backup.FailedVerification() && s.databases[database].isLive(ctx, destination, target.URL) {
@@ -106,7 +106,7 @@ func (s *Service) RestoreRoles(ctx context.Context, database string, id backup.I
 		return roles.Result{}, err
 	}
 	defer leased.release()
-	return restorer.RestoreRoles(ctx, leased.Source, s.restoreTarget(database, origin), isPreview)
+	return procedure.RestoreRoles(ctx, leased.Source, s.restoreTarget(database, origin), isPreview)
 }
 
 // leasedBackup is a backup that nobody can delete before release is called.
@@ -234,7 +234,7 @@ func (s *Service) UndoRestore(ctx context.Context, database, replaced string, or
 	if err != nil {
 		return restore.Report{}, err
 	}
-	return restorer.UndoReplacement(ctx, target, replaced, progress)
+	return procedure.UndoReplacement(ctx, target, replaced, progress)
 }
 
 // DropRetainedDatabase drops a replaced database, or a copy that was made to inspect a backup.

@@ -6,8 +6,8 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore/preflight"
-	"github.com/dbbot/dbbot/ops/postgres/scratchdb"
-	"github.com/dbbot/dbbot/ops/postgres/scratchserver"
+	"github.com/dbbot/dbbot/ops/pg/scratchdb"
+	"github.com/dbbot/dbbot/ops/pg/scratchserver"
 )
 
 // temporaryLogin restores backups on a temporary server.

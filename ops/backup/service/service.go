@@ -15,13 +15,13 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/catalogue"
 	"github.com/dbbot/dbbot/ops/backup/restore/dbserver"
 	"github.com/dbbot/dbbot/ops/backup/store"
-	"github.com/dbbot/dbbot/ops/migrate/history"
-	"github.com/dbbot/dbbot/ops/postgres/scratchserver"
+	"github.com/dbbot/dbbot/ops/migrations/history"
+	"github.com/dbbot/dbbot/ops/pg/scratchserver"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // Database describes a database and its backups. The description comes from dbbot.yml or from the flags of a terminal

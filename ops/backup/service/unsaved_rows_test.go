@@ -13,7 +13,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore"
-	"github.com/dbbot/dbbot/ops/pgtools"
+	"github.com/dbbot/dbbot/ops/pg/clients"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/hosted"
@@ -46,7 +46,7 @@ func runInShell(t *testing.T, url string, commands []string) {
 	t.Helper()
 	login, err := pgx.ParseConfig(url)
 	testkit.FailOnError(t, err)
-	programs, err := pgtools.FindProgramsOrNewer(14)
+	programs, err := clients.FindProgramsOrNewer(14)
 	testkit.FailOnError(t, err)
 
 	script := strings.Join(commands, "\n")

@@ -14,7 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/restore/fetch"
 	"github.com/dbbot/dbbot/ops/backup/restore/preflight"
 	"github.com/dbbot/dbbot/ops/backup/restore/verify"
-	"github.com/dbbot/dbbot/ops/postgres/scratchserver"
+	"github.com/dbbot/dbbot/ops/pg/scratchserver"
 )
 
 // verifyOnChosenServer verifies a backup. If a temporary server fails, it continues as if there were none.

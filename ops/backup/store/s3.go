@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/amazon"
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/pg/amazon"
 
 	"github.com/minio/minio-go/v7"
 )

@@ -10,7 +10,7 @@ import (
 	"net/url"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/amazon"
+	"github.com/dbbot/dbbot/ops/pg/amazon"
 
 	"github.com/minio/minio-go/v7"
 )

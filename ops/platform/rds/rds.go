@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/amazon"
+	"github.com/dbbot/dbbot/ops/pg/amazon"
 	"github.com/dbbot/dbbot/ops/platform/rest"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 

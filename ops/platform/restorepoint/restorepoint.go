@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/platform/rest"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 // Service is the provider of one database's server or branch. All errors are *ops.Error. A Service requests each change at most once. If

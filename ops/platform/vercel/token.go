@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/platform/rest"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 // defaultTokenVariable has the token, unless the configuration names another variable.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // Each of these stores breaks one rule of the contract. The contract's tests have to notice every one of them.

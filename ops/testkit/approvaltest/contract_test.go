@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // Fixture is an empty store, and what a test needs to know about it beyond approval.Store.

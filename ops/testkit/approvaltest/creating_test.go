@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 var creatingChecks = []contractCheck{

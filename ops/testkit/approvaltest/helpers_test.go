@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // The people in the tests: Ana makes requests, and the leads Lee and Mia decide.

@@ -3,7 +3,7 @@ package approvaltest
 import (
 	"slices"
 
-	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 var listingChecks = []contractCheck{

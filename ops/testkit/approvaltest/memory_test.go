@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 func TestMemoryStoreMeetsApprovalStoreContract(t *testing.T) {

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/audit"
+	"github.com/dbbot/dbbot/ops/state/storage"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
 	"github.com/dbbot/dbbot/ops/testkit"
@@ -84,9 +84,9 @@ func TestStateDatabaseMeetsApprovalStoreContract(t *testing.T) {
 	})
 }
 
-func openStore(t testing.TB, databaseURL string) *statedb.Store {
+func openStore(t testing.TB, databaseURL string) *storage.Store {
 	t.Helper()
-	s, err := statedb.Open(t.Context(), statedb.Options{
+	s, err := storage.Open(t.Context(), storage.Options{
 		URL: ops.Secret(databaseURL), AuditKey: auditKey(t), Version: "test", PolicyDigest: "p1",
 		QueueWork: func(last *pgx.Batch, work []approval.Work) {
 			for _, w := range work {
@@ -110,7 +110,7 @@ func auditKey(t testing.TB) audit.Key {
 }
 
 // bindToken creates a button token like the bot does: with a posted card, or with the tokens of a home tab.
-func bindToken(t testing.TB, s *statedb.Store, id approval.RequestID, at ButtonLocation) string {
+func bindToken(t testing.TB, s *storage.Store, id approval.RequestID, at ButtonLocation) string {
 	t.Helper()
 	if at.Home != (ops.PersonID{}) {
 		tokens, err := s.EnsureHomeButtonTokens(t.Context(), at.Home, []approval.RequestID{id})
@@ -131,7 +131,7 @@ func bindToken(t testing.TB, s *statedb.Store, id approval.RequestID, at ButtonL
 }
 
 // readAudit returns all entries of the audit record, whose chain must verify.
-func readAudit(t testing.TB, s *statedb.Store) (entries []audit.Entry) {
+func readAudit(t testing.TB, s *storage.Store) (entries []audit.Entry) {
 	t.Helper()
 	report, err := audit.Verify(s.ReadAuditChain(t.Context(), 1), 1, auditKey(t), nil)
 	if err != nil || report.Fault != nil || report.UncertaintyReason != "" && report.EntryCount > 0 {

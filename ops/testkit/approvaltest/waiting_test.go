@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 var waitingChecks = []contractCheck{

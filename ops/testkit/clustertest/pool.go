@@ -4,7 +4,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/pg/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit"
 )
 

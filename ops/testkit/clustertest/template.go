@@ -11,7 +11,7 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/pg/privateserver"
 )
 
 // templateClusters are clusters that initdb created and that never run, by the folder of their programs. All test servers are copies of

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/toolhistory"
+	"github.com/dbbot/dbbot/ops/pg/toolhistory"
 )
 
 type column struct{ name, dataType string }

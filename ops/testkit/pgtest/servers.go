@@ -1,4 +1,4 @@
-// Package pgtest has the servers, databases and sessions that the tests of ops/postgres and of its subjects share. Unlike
+// Package pgtest has the servers, databases and sessions that the tests of ops/status/postgres and of its subjects share. Unlike
 // with clustertest alone, each test has a whole server to itself while it runs. Read servers.go first.
 package pgtest
 
@@ -15,7 +15,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/pg/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )

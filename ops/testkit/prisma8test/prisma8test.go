@@ -1,5 +1,5 @@
 // Package prisma8test writes projects in the formats of Prisma 8, for tests that need no Node.js. The tests of
-// ops/migrate/apply also use projects that Prisma itself has written.
+// ops/migrations/apply also use projects that Prisma itself has written.
 package prisma8test
 
 import (

@@ -20,7 +20,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
 	"github.com/dbbot/dbbot/ops/backup/restore"
-	"github.com/dbbot/dbbot/ops/pgtools"
+	"github.com/dbbot/dbbot/ops/pg/clients"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -98,7 +98,7 @@ func TakeBackup(tb testing.TB, url string, format BackupFormat) restore.Source {
 // RunPgDump returns the output of pg_dump.
 func RunPgDump(tb testing.TB, url string, major int, format BackupFormat) []byte {
 	tb.Helper()
-	programs, err := pgtools.FindProgramsOrNewer(major)
+	programs, err := clients.FindProgramsOrNewer(major)
 	testkit.FailOnError(tb, err)
 	command := exec.CommandContext(tb.Context(), programs.DumpPath, "-Fc", "-Z0", "-d", url)
 	if format.IsDirectory {

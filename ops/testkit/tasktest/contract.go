@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dbbot/dbbot/ops/task"
+	"github.com/dbbot/dbbot/ops/rules/task"
 	"github.com/dbbot/dbbot/ops/testkit"
 )
 

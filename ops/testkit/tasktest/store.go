@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dbbot/dbbot/ops/task"
+	"github.com/dbbot/dbbot/ops/rules/task"
 )
 
 // MemoryStore keeps its records for ever. The zero value is ready for use.

@@ -29,7 +29,7 @@ func wantsEveryStep() bool { return *killCount >= manyKills || clustertest.Wants
 // until another instance notices a missing one.
 const environmentCount = 3
 
-// queueSteps are the steps at which the tests of ops/job kill a worker, with the same invariants.
+// queueSteps are the steps at which the tests of ops/state/job kill a worker, with the same invariants.
 var queueSteps = []string{"claimed", "checked", "started", "running", "ran", "finished"}
 
 // TestCrashAtEachStepNeverRunsChangeTwiceOrUnapproved kills the only instance at each step in turn, starts another one, and checks the invariants. A run

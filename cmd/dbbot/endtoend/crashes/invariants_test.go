@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/pg/connect"
 
 	"github.com/jackc/pgx/v5"
 )
@@ -55,7 +55,7 @@ func queryProblems(t *testing.T, conn *pgx.Conn, what, sql string) (found []stri
 	return found
 }
 
-// signalLogPattern matches the parameters of a signal in the server's log (ops/postgres, signal.sql): the pid and the action.
+// signalLogPattern matches the parameters of a signal in the server's log (ops/status/postgres, signal.sql): the pid and the action.
 var signalLogPattern = regexp.MustCompile(`DETAIL:  .*\$1 = '(\d+)'.*\$6 = 'terminate'`)
 
 // findRepeatedSignals returns sessions that were signalled twice according to the server's log.

@@ -32,7 +32,7 @@ func (c crashCase) name() string {
 }
 
 // migrationCrashes are all steps of a migration with three files, the second of which cannot run in a transaction. The tests
-// of ops/migrate/apply kill at each step. These tests kill the whole program, by default at two steps after which a part of
+// of ops/migrations/apply kill at each step. These tests kill the whole program, by default at two steps after which a part of
 // the migration is complete.
 var migrationCrashes = []crashCase{
 	{tool: "golang-migrate", at: "begun"},

@@ -12,10 +12,10 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/endtoend/worldtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/review/lint"
-	"github.com/dbbot/dbbot/ops/review/livefacts"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint"
+	"github.com/dbbot/dbbot/ops/migrations/review/livefacts"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/hosted"
@@ -25,7 +25,7 @@ import (
 func TestNoRandomFileThatRemovesValuesIsProvedToKeepThem(t *testing.T) {
 	t.Parallel()
 	url := hosted.StartOwn(t).OwnerURL()
-	conn, err := apply.Open(t.Context(), apply.Options{Alias: "shop", URL: ops.Secret(url), Tool: migrate.Prisma})
+	conn, err := apply.Open(t.Context(), apply.Options{Alias: "shop", URL: ops.Secret(url), Tool: planner.Prisma})
 	testkit.FailOnError(t, err)
 	t.Cleanup(conn.Close)
 
@@ -33,8 +33,8 @@ func TestNoRandomFileThatRemovesValuesIsProvedToKeepThem(t *testing.T) {
 	for seed := range uint64(chooseSeedCount(t, 20, 200)) {
 		c := drawCase(seed)
 		_, gone, canRun := c.tryOnTwin(t, url)
-		file := &migrate.File{SQL: []byte(c.fileSQL)}
-		steps := lint.ParseSteps([]migrate.Step{{Migration: migrate.Migration{Up: file}}})
+		file := &planner.File{SQL: []byte(c.fileSQL)}
+		steps := lint.ParseSteps([]planner.Step{{Migration: planner.Migration{Up: file}}})
 		facts, err := livefacts.NewReader(conn).ReadPlanFacts(t.Context(), lint.MentionedRelations(steps), steps)
 		testkit.FailOnError(t, err)
 		clustertest.Exec(t, url, "DROP SCHEMA "+c.schema+" CASCADE")

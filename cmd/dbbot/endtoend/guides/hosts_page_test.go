@@ -15,9 +15,9 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/initcmd"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
-	"github.com/dbbot/dbbot/ops/hostvar"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 func TestHostsPageLeadsFromVariablesToMigrationAndEncryptedBackup(t *testing.T) {

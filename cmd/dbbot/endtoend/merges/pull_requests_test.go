@@ -17,14 +17,14 @@ import (
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/markdown"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/git"
-	"github.com/dbbot/dbbot/ops/migrator"
-	"github.com/dbbot/dbbot/ops/review/rehearse"
+	"github.com/dbbot/dbbot/ops/migrations/git"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
+	"github.com/dbbot/dbbot/ops/migrations/runner"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
+	"github.com/dbbot/dbbot/ops/text/markdown"
 )
 
 // fileEdits has the new content of files in the migrations folder. An empty text deletes a file.
@@ -37,7 +37,7 @@ type shopWithReviews struct {
 	gitHub    *emulator.GitHub
 	config    git.Config
 	tools     wiredtest.Tools
-	services  map[string]migrator.Database
+	services  map[string]runner.Database
 	databases []migrations.BranchDatabase
 }
 
@@ -50,7 +50,7 @@ const (
 func newReviewedShop(t *testing.T) *shopWithReviews {
 	testkit.SkipIfShort(t)
 	t.Parallel()
-	s := &shopWithReviews{t: t, dir: t.TempDir(), services: map[string]migrator.Database{}}
+	s := &shopWithReviews{t: t, dir: t.TempDir(), services: map[string]runner.Database{}}
 	s.gitHub = &emulator.GitHub{Token: "token", Repository: "acme/shop"}
 	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r.URL.Path = strings.Replace(r.URL.Path, s.dir, "/acme/shop", 1)
@@ -65,7 +65,7 @@ func newReviewedShop(t *testing.T) *shopWithReviews {
 
 	rehearser := rehearse.New(slog.New(slog.DiscardHandler))
 	t.Cleanup(rehearser.Close)
-	service := migrator.New(s.services, rehearser, nil)
+	service := runner.New(s.services, rehearser, nil)
 	s.tools = wiredtest.Tools{Migrator: service, Rehearsals: service, Databases: map[string]command.Database{}}
 	clustertest.Exec(t, s.addDatabase("shop", "production", "main"), twinsSQL)
 	return s
@@ -84,14 +84,14 @@ func createCustomersAsOwner(t *testing.T, adminURL string) (ownerURL string) {
 
 func (s *shopWithReviews) addDatabase(name, environment, branch string) (url string) {
 	url = createCustomersAsOwner(s.t, clustertest.NewDatabase(s.t))
-	s.services[name] = migrator.Database{
-		URL: ops.Secret(url), Tool: migrate.GolangMigrate,
-		Rehearsal: &rehearse.Options{Alias: name, URL: ops.Secret(url), Tool: migrate.GolangMigrate},
+	s.services[name] = runner.Database{
+		URL: ops.Secret(url), Tool: planner.GolangMigrate,
+		Rehearsal: &rehearse.Options{Alias: name, URL: ops.Secret(url), Tool: planner.GolangMigrate},
 	}
 
 	config, target := s.config, ops.Target{Database: name, Environment: environment}
 	config.Branch = branch
-	folder := migrate.Folder{Tool: migrate.GolangMigrate, Dir: "db", Repository: git.New(config)}
+	folder := planner.Folder{Tool: planner.GolangMigrate, Dir: "db", Repository: git.New(config)}
 	s.tools.Databases[name] = command.Database{Migrations: folder}
 	s.tools.Targets = append(s.tools.Targets, target)
 	s.databases = append(s.databases, migrations.BranchDatabase{Target: target, Branch: branch})
@@ -216,7 +216,7 @@ func TestPullRequestIntoStagingIsJudgedForProduction(t *testing.T) {
 	s.expectComment("### 🔴 Loses data: Drop column customers.phone", "trial (staging) had not applied this file")
 
 	down := fmt.Sprintf("postgres://owner@%s/trial", clustertest.UnusedAddress(t))
-	s.services["trial"] = migrator.Database{URL: ops.Secret(down), Tool: migrate.GolangMigrate}
+	s.services["trial"] = runner.Database{URL: ops.Secret(down), Tool: planner.GolangMigrate}
 	s.pushPullRequest("staging", "staging", fileEdits{"4_label.up.sql": addLabelSQL})
 	s.expectComment("### 🟢 Add column", "(staging)", "⚪ trial (staging): not checked.")
 }

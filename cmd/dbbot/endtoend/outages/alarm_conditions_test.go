@@ -14,10 +14,10 @@ import (
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/commands/rows"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/history"
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/migrations/history"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/status/postgres"
+	"github.com/dbbot/dbbot/ops/status/problem"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -37,7 +37,7 @@ func TestEachAlarmConditionIsDetectedOnRealServer(t *testing.T) {
 	limits.SlotCritical, limits.SizeCritical = 1<<20, 64<<20
 	reader, err := postgres.NewReader([]postgres.Database{{
 		Target: ops.Target{Database: "orders"}, URL: ops.Secret(url), Thresholds: limits,
-		History: history.Source{Tool: migrate.GolangMigrate, Alias: "orders", IsBrief: true},
+		History: history.Source{Tool: planner.GolangMigrate, Alias: "orders", IsBrief: true},
 	}}, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
-	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/status/alarm"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
 	"github.com/jackc/pgx/v5"

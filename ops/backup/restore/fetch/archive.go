@@ -10,10 +10,10 @@ import (
 	"sync"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/workdir"
+	"github.com/dbbot/dbbot/ops/pg/archive"
 )
 
 // Archive is the archive that a restore reads. It is a temporary file, or a stream from the store if no disk

@@ -10,10 +10,10 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
 	"github.com/dbbot/dbbot/ops/backup/workdir"
+	"github.com/dbbot/dbbot/ops/pg/archive"
 )
 
 // DecodeText converts a text of the archive to the encoding of the manifest.

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/archive"
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
+	"github.com/dbbot/dbbot/ops/pg/archive"
+	"github.com/dbbot/dbbot/ops/pg/catalog/ownership"
 )
 
 // SharedKinds are created if they are missing, but never dropped, because the provider may use them too.

@@ -14,9 +14,9 @@ import (
 	"syscall"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/workdir"
+	"github.com/dbbot/dbbot/ops/pg/archive"
 )
 
 // maxArchiveFiles limits the number of files in an archive. pg_dump writes at most two for each table and large object.

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup/restore/fetch"
+	"github.com/dbbot/dbbot/ops/pg/archive"
 )
 
 // inPlacePlan is the way from the application in one archive to that in another. Entries have the order of their

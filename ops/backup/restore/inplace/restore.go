@@ -1,7 +1,7 @@
 // Package inplace replaces the application inside a live database that cannot be renamed, as at Supabase.
 // Read restore.go first, then run.go.
 //
-// Its tests are in ops/backup/restore/restorer.
+// Its tests are in ops/backup/restore/procedure.
 package inplace
 
 import (
@@ -14,14 +14,14 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/restore/dbserver"
 	"github.com/dbbot/dbbot/ops/backup/restore/fetch"
 	"github.com/dbbot/dbbot/ops/backup/restore/load"
 	"github.com/dbbot/dbbot/ops/backup/restore/preflight"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
-	"github.com/dbbot/dbbot/ops/postgres/scratchdb"
+	"github.com/dbbot/dbbot/ops/pg/archive"
+	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/pg/scratchdb"
 )
 
 // A restore in place drops the application's objects inside the live database and creates those of the backup, in one

@@ -9,7 +9,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/restore/access"
 	"github.com/dbbot/dbbot/ops/backup/restore/fetch"
 	"github.com/dbbot/dbbot/ops/backup/roles"
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
+	"github.com/dbbot/dbbot/ops/pg/catalog/ownership"
 )
 
 // roleSettingsSQL returns each role with the settings that it has in all databases.
@@ -17,7 +17,7 @@ const roleSettingsSQL = `SELECT jsonb_object_agg(rolname, coalesce(setconfig, '{
 	FROM pg_roles r LEFT JOIN pg_db_role_setting ON setrole = r.oid AND setdatabase = 0`
 
 // reportRoleSettings names the settings that the roles of a new project lack, such as `pgrst.db_pre_request`. No
-// restore changes a role that the project has of its own. Missing roles get theirs from restorer.RestoreRoles.
+// restore changes a role that the project has of its own. Missing roles get theirs from procedure.RestoreRoles.
 func (r *replacementRun) reportRoleSettings(ctx context.Context, source restore.Source) error {
 	script, err := fetch.ReadGlobals(ctx, source)
 	if err != nil {

@@ -14,15 +14,15 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/restore/fetch"
 	"github.com/dbbot/dbbot/ops/backup/restore/load"
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
-	"github.com/dbbot/dbbot/ops/pgtools"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/pg/archive"
+	"github.com/dbbot/dbbot/ops/pg/catalog/ownership"
+	"github.com/dbbot/dbbot/ops/pg/clients"
+	"github.com/dbbot/dbbot/ops/pg/connect"
 )
 
 // savedApplication describes the database that keeps what a restore in place has replaced. That database has a table for each saved
@@ -76,13 +76,13 @@ func readTables(ctx context.Context, conn *pgx.Conn, conditionSQL string) ([]sav
 
 // dumpCurrentSchema asks for two sections, because a dump of only the schema would not fill materialized views.
 func (r *replacementRun) dumpCurrentSchema(ctx context.Context) error {
-	programs, err := pgtools.FindProgramsOrNewer(r.Major)
+	programs, err := clients.FindProgramsOrNewer(r.Major)
 	if err != nil {
 		return err
 	}
 
 	var out bytes.Buffer
-	err = pgtools.Run(ctx, pgtools.Command{
+	err = clients.Run(ctx, clients.Command{
 		Path: programs.DumpPath, URL: r.Target.URL, Database: r.Target.Name, ApplicationName: r.Options.Application,
 		Stdout:       &out,
 		OmitSettings: !connect.AcceptsStartupSettings(r.live),
@@ -91,7 +91,7 @@ func (r *replacementRun) dumpCurrentSchema(ctx context.Context) error {
 			"--no-subscriptions", "--exclude-table=" + ownership.UndoTablesPattern, "--lock-wait-timeout=10000",
 		},
 	})
-	if failed, isFailure := errors.AsType[*pgtools.Failure](err); isFailure {
+	if failed, isFailure := errors.AsType[*clients.Failure](err); isFailure {
 		return &ops.Error{
 			Message: "dbbot could not save the current schema. pg_dump says: " + ops.RedactedExcerpt(failed.FirstErrorOrLastLine()),
 			Hint:    "Nothing was changed.", Cause: err,

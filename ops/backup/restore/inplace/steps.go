@@ -11,13 +11,13 @@ import (
 	"github.com/jackc/pgerrcode"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/restore/access"
 	"github.com/dbbot/dbbot/ops/backup/restore/fetch"
 	"github.com/dbbot/dbbot/ops/backup/restore/load"
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/pg/archive"
+	"github.com/dbbot/dbbot/ops/pg/catalog/ownership"
+	"github.com/dbbot/dbbot/ops/pg/connect"
 )
 
 // supabaseSearchPath is where the functions of an application find names without a schema.

@@ -7,7 +7,7 @@ import (
 	"github.com/jackc/pgerrcode"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/pg/connect"
 )
 
 // ExplainRefusedRows does not quote PostgreSQL about values, because its message may contain one. It returns errors

@@ -6,7 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/dbbot/dbbot/ops/archive"
+	"github.com/dbbot/dbbot/ops/pg/archive"
 )
 
 // findExtensionData returns the data entries whose tables an extension creates. pg_dump does not dump such a table, but

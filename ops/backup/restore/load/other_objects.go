@@ -7,11 +7,11 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/restore/preflight"
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
+	"github.com/dbbot/dbbot/ops/pg/archive"
+	"github.com/dbbot/dbbot/ops/pg/catalog/ownership"
 )
 
 // A backup also has objects of the provider, of extensions and of dbbot. A customer's role cannot restore all of them, which says

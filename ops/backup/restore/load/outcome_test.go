@@ -4,9 +4,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore/fetch"
+	"github.com/dbbot/dbbot/ops/pg/archive"
 )
 
 func TestTriggersOnTablesOfProviderBelongToApplication(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup/restore/fetch"
+	"github.com/dbbot/dbbot/ops/pg/archive"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	. "github.com/dbbot/dbbot/ops/testkit/restoretest"
 )

@@ -7,7 +7,7 @@ import (
 	"io"
 	"sync"
 
-	"github.com/dbbot/dbbot/ops/archive"
+	"github.com/dbbot/dbbot/ops/pg/archive"
 )
 
 func neverPause() bool { return false }

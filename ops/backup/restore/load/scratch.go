@@ -15,7 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/restore/dbserver"
 	"github.com/dbbot/dbbot/ops/backup/restore/fetch"
 	"github.com/dbbot/dbbot/ops/backup/restore/preflight"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/pg/connect"
 )
 
 // IntoScratch creates the missing roles and restores the backup into a scratch database with the given

@@ -1,6 +1,6 @@
 package load
 
-import "github.com/dbbot/dbbot/ops/archive"
+import "github.com/dbbot/dbbot/ops/pg/archive"
 
 const (
 	// maxBatchScripts limits the scripts that one session takes at a time.

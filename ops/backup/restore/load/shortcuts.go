@@ -6,10 +6,10 @@ import (
 	"unicode/utf8"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
 	"github.com/dbbot/dbbot/ops/backup/restore/fetch"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/pg/archive"
 )
 
 // Nobody uses the database of a verification, so it needs neither to survive a crash nor to answer queries quickly.

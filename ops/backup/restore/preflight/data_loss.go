@@ -11,9 +11,9 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
 	"github.com/dbbot/dbbot/ops/backup/restore"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/history"
-	"github.com/dbbot/dbbot/ops/toolhistory"
+	"github.com/dbbot/dbbot/ops/migrations/history"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/pg/toolhistory"
 )
 
 // compareTablesWithBackup finds the tables that one side lacks or has with another number of rows. Only the first
@@ -56,7 +56,7 @@ func omitRecords(b backup.Backup, tables []backup.Table) []backup.Table {
 func compareMigrations(ctx context.Context, live *pgx.Conn, b backup.Backup) (*toolhistory.Comparison, error) {
 	source := history.AllTools{ReadsNames: true}
 	if b.Migration != nil {
-		source.Tool = migrate.Tool(b.Migration.Tool)
+		source.Tool = planner.Tool(b.Migration.Tool)
 		source.Table = b.Migration.Table
 	}
 

@@ -10,9 +10,9 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/restore/dbserver"
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
-	"github.com/dbbot/dbbot/ops/pgtools"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/pg/catalog/ownership"
+	"github.com/dbbot/dbbot/ops/pg/clients"
+	"github.com/dbbot/dbbot/ops/pg/connect"
 )
 
 // inPlaceCopies is how many copies of the rows a restore in place adds for a while: the saved rows and the new rows.
@@ -50,7 +50,7 @@ const inPlaceObstaclesSQL = `WITH own AS (SELECT * FROM pg_class WHERE relkind I
 		ARRAY(SELECT nspname::text FROM pg_namespace WHERE oid NOT IN (` + ownership.SchemasSQL + `))`
 
 func checkReplaceableInPlace(ctx context.Context, s *dbserver.Server, live *pgx.Conn, plan *Plan) error {
-	if _, err := pgtools.FindProgramsOrNewer(s.Major); err != nil {
+	if _, err := clients.FindProgramsOrNewer(s.Major); err != nil {
 		plan.addFault("dbbot needs pg_dump to keep the current schema. %s", ops.ErrorMessageWithHint(err, ""))
 	}
 

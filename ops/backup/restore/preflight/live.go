@@ -14,8 +14,8 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/restore/access"
 	"github.com/dbbot/dbbot/ops/backup/restore/dbserver"
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/pg/catalog/ownership"
+	"github.com/dbbot/dbbot/ops/pg/connect"
 )
 
 // mergeProperties returns the properties for a database that replaces the live one. It gets the settings of the backup,

@@ -10,7 +10,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/restore/dbserver"
 	"github.com/dbbot/dbbot/ops/backup/restore/fetch"
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
+	"github.com/dbbot/dbbot/ops/pg/catalog/ownership"
 )
 
 // ServiceTablesSQL is the condition for the tables of Supabase's services whose rows the role may change.

@@ -9,7 +9,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/restore/dbserver"
-	"github.com/dbbot/dbbot/ops/postgres/scratchserver"
+	"github.com/dbbot/dbbot/ops/pg/scratchserver"
 )
 
 // FindVerifyObstacles returns the reasons why this server cannot restore the backup for a verification. They say

@@ -1,7 +1,7 @@
 // Package verify checks a backup by its checksums, by reading it, or by restoring it into a scratch database.
 // Read Backup in read.go first, then restoring.go and temporary.go.
 //
-// Its tests are in ops/backup/restore/restorer.
+// Its tests are in ops/backup/restore/procedure.
 package verify
 
 import (
@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/restore/fetch"
+	"github.com/dbbot/dbbot/ops/pg/archive"
 )
 
 // ByChecksum reads all files of a backup and compares their checksums, for which it needs no key. It returns a

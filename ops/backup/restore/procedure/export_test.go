@@ -1,0 +1,4 @@
+package procedure
+
+// The tests in package procedure_test use this private name.
+var CheckMayReplace = checkMayReplace

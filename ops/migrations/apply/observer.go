@@ -1,0 +1,130 @@
+package apply
+
+import (
+	"context"
+	"math"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops/migrations/lockwait"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/pg/script"
+)
+
+// Observer follows a file in the run's own session, to prepare its undo.
+type Observer interface {
+	// BeforeFile and AfterFile run outside a transaction. After an error, the file does not begin. AfterFile follows
+	// only a file that has finished.
+	BeforeFile(ctx context.Context, conn *pgx.Conn, history planner.HistoryTable) error
+	AfterFile(ctx context.Context, conn *pgx.Conn)
+
+	// BeginSaving and FinishSaving surround the statements of a file that is one transaction, at each attempt. Their
+	// errors count like those of a statement. resetSQL gives the session the settings with which a file begins.
+	BeginSaving(ctx context.Context, tx *pgx.Conn, resetSQL string) error
+	FinishSaving(ctx context.Context, tx *pgx.Conn, resetSQL string) error
+
+	// BeforeStatement and AfterStatement surround each of the watched statements, between the two calls above.
+	ListWatchedStatements() []int
+	BeforeStatement(ctx context.Context, tx *pgx.Conn, resetSQL string, index int, statement script.Statement) error
+	AfterStatement(ctx context.Context, tx *pgx.Conn) error
+	// WantsRepeat reports whether an error of the observer asks for another attempt. It is true only a few times.
+	WantsRepeat(err error) bool
+
+	// ListTablesToLock returns the tables that the saving locks in EXCLUSIVE mode, with their names for SQL.
+	// After SkipSaving there are none.
+	ListTablesToLock() []string
+	SkipSaving()
+}
+
+// savingStatement is the Statement of the locks that only the saving needs.
+const savingStatement = math.MaxInt32
+
+// includeSaving makes the wait of a file include the locks of its saving. The saving waits for an old transaction only
+// if the file may destroy values.
+func (r *run) includeSaving(w *tableWait, p PreparedStep) {
+	if !p.Script.IsOnePlainTransaction() {
+		return
+	}
+
+	w.observer = p.Observer
+	if slices.ContainsFunc(p.Script.Statements, mayChangeExistingRows) {
+		w.savingLimit = r.maxTableWait
+	}
+}
+
+func newSavingLock(table string) lockwait.Lock {
+	return lockwait.Lock{Relation: table, Mode: "Exclusive", Statement: savingStatement}
+}
+
+// mayChangeExistingRows does not count changes of the schema, since they wait for their own locks.
+func mayChangeExistingRows(s script.Statement) bool {
+	if insert := s.Node.GetInsertStmt(); insert != nil {
+		return insert.GetWithClause() != nil || len(insert.GetOnConflictClause().GetTargetList()) > 0
+	}
+	return slices.Contains([]string{"UPDATE", "DELETE", "MERGE", "SELECT", "CALL", "DO"}, s.Tag)
+}
+
+// runObservedStep is runStep between the observer's readings.
+func (r *run) runObservedStep(ctx context.Context, stepIndex int, p PreparedStep) error {
+	if p.Observer == nil {
+		return r.runStep(ctx, stepIndex, p)
+	}
+
+	if err := r.exec(ctx, resetSettingsSQL+r.durableSettingsSQL()); err != nil {
+		return r.ExplainReadError(err)
+	}
+	if err := p.Observer.BeforeFile(ctx, r.conn, r.HistoryTable()); err != nil {
+		return r.rollBackAndReport(ctx, p, Failure{InRecord: true}, err)
+	}
+	if err := r.runStep(ctx, stepIndex, p); err != nil {
+		return err
+	}
+
+	recordCtx, cancel := r.newRecordingContext(ctx)
+	defer cancel()
+	p.Observer.AfterFile(recordCtx, r.conn)
+	return nil
+}
+
+// runObservedStatements is runStatements for all statements of a transaction.
+func (r *run) runObservedStatements(ctx context.Context, p PreparedStep, first, end int) (failed int, _ error) {
+	if p.Observer == nil || !p.Script.IsOnePlainTransaction() {
+		return r.runStatements(ctx, p, first, end)
+	}
+
+	observe := func(statement int, save func(context.Context, *pgx.Conn, string) error) error {
+		return r.runWatched(ctx,
+			func() error { return save(ctx, r.conn, resetSettingsSQL+r.durableSettingsSQL()) },
+			func(activity string) { r.reportProgress(p, statement, "saving values: "+activity) })
+	}
+	if err := observe(first, p.Observer.BeginSaving); err != nil {
+		return first, err
+	}
+
+	next := first
+	for _, n := range p.Observer.ListWatchedStatements() {
+		if failed, err := r.runStatements(ctx, p, next, n); err != nil {
+			return failed, err
+		}
+		err := observe(n, func(ctx context.Context, tx *pgx.Conn, resetSQL string) error {
+			return p.Observer.BeforeStatement(ctx, tx, resetSQL, n, p.Script.Statements[n])
+		})
+		if err != nil {
+			return n, err
+		}
+
+		next = n + 1
+		if failed, err := r.runStatements(ctx, p, n, next); err != nil {
+			return failed, err
+		}
+		if err := p.Observer.AfterStatement(ctx, r.conn); err != nil {
+			return n, err
+		}
+	}
+
+	if failed, err := r.runStatements(ctx, p, next, end); err != nil {
+		return failed, err
+	}
+	return max(end-1, first), observe(end, p.Observer.FinishSaving)
+}

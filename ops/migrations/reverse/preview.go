@@ -1,0 +1,138 @@
+package reverse
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/pg/script"
+	"github.com/dbbot/dbbot/ops/rows/edit"
+)
+
+// This file fits a reverse to the rows of the real database, which it only reads.
+
+const (
+	// Each saved statement costs round trips, so a file with more of them copies its tables if they are small enough.
+	maxFewStatements   = 10
+	maxSavedStatements = 200
+
+	// previewTimeout limits the search for the rows of one file.
+	previewTimeout = 10 * time.Second
+	// SampleRows is how many rows of a large table a proof gets for each statement.
+	SampleRows = 200
+)
+
+// These figures are from the benchmarks of this package.
+const (
+	comparedBytesPerSecond = 40 << 20
+	copiedBytesPerSecond   = 120 << 20 // of a table that only loses columns
+	searchedBytesPerSecond = 500 << 20 // assumed
+	timePerSavedRow        = 30 * time.Microsecond
+	roundTripsPerStatement = 7
+	roundTripsPerFile      = 6
+)
+
+// Samples has conditions for some rows that the files change, by the quoted names of their tables.
+type Samples map[string][]string
+
+// PreviewRows returns a reverse that copies the tables of statements with too many rows. It adds to samples.
+// settingsSQL gives the session the settings of a file.
+func (r *Reverse) PreviewRows(
+	ctx context.Context, database connect.Reader, settingsSQL string, file File, samples Samples,
+) (*Reverse, error) {
+	r = r.clone()
+	if len(r.SavedStatements) > maxFewStatements {
+		copying := r.clone()
+		copying.SavedStatements = nil
+		copying.copyWhole(func(SavedTable) bool { return true })
+		if len(r.SavedStatements) > maxSavedStatements || copying.checkTables(ctx, database) == nil {
+			return copying, nil
+		}
+	}
+
+	endsAt := time.Now().Add(previewTimeout)
+	writes := readWrites(file)
+	for _, i := range r.SavedStatements {
+		found, err := previewStatement(ctx, database.Conn, settingsSQL, file.Script.Statements[i], endsAt)
+		switch {
+		case errors.Is(err, edit.ErrTooManyRows):
+			write, _ := writes.findPlainWrite(i)
+			r.stopSavingStatement(i)
+			r.copyWhole(func(t SavedTable) bool { return isOfTable(write, t.Name) })
+		case database.Conn.IsClosed():
+			return nil, err
+		case err != nil: // the statement may need an earlier one, and the proof judges a refusal
+			r.MayExceedRows = true
+		}
+		r.SavedRows += found.AddSamples(samples, SampleRows)
+	}
+	return r, nil
+}
+
+func previewStatement(
+	ctx context.Context, conn *pgx.Conn, settingsSQL string, statement script.Statement, endsAt time.Time,
+) (edit.FoundRows, error) {
+	defer connect.DiscardTransaction(ctx, conn)
+
+	limits := map[string]string{
+		"statement_timeout": fmt.Sprint(max(time.Until(endsAt).Milliseconds(), 1)),
+		"lock_timeout":      "1s",
+		"jit":               "off",
+	}
+	err := connect.ExecScript(ctx, conn,
+		"BEGIN READ ONLY", connect.DiscardPointSQL, settingsSQL, connect.TransactionSettingsSQL(limits))
+	if err != nil {
+		return nil, err
+	}
+	return toRowStatement(statement).PreviewRows(ctx, conn)
+}
+
+func (r *Reverse) copyWhole(isChosen func(SavedTable) bool) {
+	for i, t := range r.Tables {
+		if isChosen(t) {
+			r.Tables[i].Method = byCopy
+		}
+	}
+}
+
+// CheckTables returns a reverse with the sizes that the tables have now, and with the time of their saving. It returns
+// an *ops.Error if the role cannot save them.
+func (r *Reverse) CheckTables(ctx context.Context, database connect.Reader) (*Reverse, error) {
+	r = r.clone()
+	if err := r.checkTables(ctx, database); err != nil || len(r.Tables) == 0 {
+		return r, err
+	}
+
+	startedAt := time.Now()
+	if err := database.Conn.Ping(ctx); err != nil {
+		return nil, err
+	}
+	roundTrips := roundTripsPerFile + roundTripsPerStatement*len(r.SavedStatements)
+	r.SavingTime = time.Since(startedAt)*time.Duration(roundTrips) + time.Duration(r.SavedRows)*timePerSavedRow
+	for _, t := range r.Tables {
+		r.SavingTime += t.estimateReadingTime()
+	}
+
+	const minRowBytes = 32
+	mayBeLarge := func(t SavedTable) bool { return !t.IsCopied() && t.Bytes > edit.MaxRows*minRowBytes }
+	r.MayExceedRows = r.MayExceedRows && slices.ContainsFunc(r.Tables, mayBeLarge)
+	return r, nil
+}
+
+func (s SavedTable) estimateReadingTime() time.Duration {
+	atOneBytePerSecond := time.Duration(s.Bytes) * time.Second
+	switch {
+	case s.IsCopied() && s.IsWritten:
+		return atOneBytePerSecond / comparedBytesPerSecond
+	case s.IsCopied():
+		return atOneBytePerSecond / copiedBytesPerSecond
+	case s.MayGetRows:
+		return atOneBytePerSecond / searchedBytesPerSecond
+	}
+	return 0
+}

@@ -1,0 +1,248 @@
+package reverse
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgerrcode"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/pg/script"
+	"github.com/dbbot/dbbot/ops/pg/toolhistory"
+	"github.com/dbbot/dbbot/ops/rows/edit"
+)
+
+// After these attempts of a file, it runs without saving, so that the saving cannot be why it fails. The higher limit
+// is for a file that takes all locks of the saving anyway.
+const (
+	maxAttemptsWithAddedLocks   = 3
+	maxAttemptsWithEarlierLocks = 8
+)
+
+const (
+	// maxRepeats is how often a file runs again because other rows began to match a statement after their saving.
+	maxRepeats = 3
+	// maxTimeForLateCopy is the longest attempt whose last repeat may copy its tables, which no card has announced.
+	maxTimeForLateCopy = time.Second
+)
+
+var errRepeat = errors.New("a statement has changed rows that were not saved")
+
+// Recorder follows one file through the real run, as an apply.Observer. Its failures stop the file only after Promise.
+type Recorder struct {
+	saver
+	history toolhistory.TableName
+	store   func(context.Context) error // nil unless the undo was promised
+
+	before    Reading
+	isChecked bool // the file has changed the objects as in the copy
+	attempts  int  // that have locked tables
+	repeats   int
+	startedAt time.Time // of the current attempt
+	isSaving  bool      // in the current attempt
+	failure   error     // why the reverse is not kept
+	isKept    bool
+}
+
+// NewRecorders returns a recorder for each reverse of the set, and nil for the other steps.
+func NewRecorders(set Set, request int64, requestedAt time.Time) []*Recorder {
+	recorders := make([]*Recorder, len(set.Reverses))
+	for step, r := range set.Reverses {
+		if r == nil {
+			continue
+		}
+		table := edit.NewMigrationUndoTable(request, requestedAt, step)
+		recorders[step] = &Recorder{saver: saver{Reverse: r.clone(), table: table}}
+	}
+	return recorders
+}
+
+// Result returns the reverse of a finished file with its saved values, or why there is none.
+func (r *Recorder) Result() (*Reverse, error) {
+	if r.isKept {
+		return r.Reverse, nil
+	}
+	if r.failure == nil {
+		return nil, errors.New("the file has not finished")
+	}
+	return nil, r.failure
+}
+
+// History returns the tool's table, which readings omit.
+func (r *Recorder) History() toolhistory.TableName { return r.history }
+
+// BeforeFile checks that the database has the objects of the copy.
+func (r *Recorder) BeforeFile(ctx context.Context, conn *pgx.Conn, history toolhistory.TableName) error {
+	r.history = history
+	if r.before, r.failure = r.readUnlockedSums(ctx, conn); r.failure == nil {
+		r.failure = explainDifference(r.findDifference(r.before, r.Before, nil))
+	}
+	return r.keepPromise(ctx, !r.savesValues())
+}
+
+func explainDifference(key string) error {
+	if key == "" {
+		return nil
+	}
+	return newReason("The database differs from the rehearsal's copy in %s.", describeKey(key))
+}
+
+// BeginSaving runs before the file's statements. It returns an error only if the attempt must be repeated.
+func (r *Recorder) BeginSaving(ctx context.Context, tx *pgx.Conn, resetSQL string) error {
+	r.startedAt = time.Now()
+	copied := r.ListCopiedTables()
+	if len(copied) > 0 {
+		r.attempts++
+	}
+	maxAttempts := maxAttemptsWithEarlierLocks
+	if slices.ContainsFunc(copied, func(t SavedTable) bool { return !t.BlocksReads }) {
+		maxAttempts = maxAttemptsWithAddedLocks
+	}
+	if r.failure == nil && r.attempts > maxAttempts {
+		r.SkipSaving()
+	}
+
+	r.isSaving = false
+	r.found = nil
+	if r.failure != nil {
+		return r.keepPromise(ctx, false)
+	}
+	err := r.runUnderSavepoint(ctx, tx, resetSQL, r.begin)
+	r.isSaving = err == nil && r.failure == nil
+	return cmp.Or(err, r.keepPromise(ctx, false))
+}
+
+// BeforeStatement precedes each of ListWatchedStatements. It returns an error if the statement must not run.
+func (r *Recorder) BeforeStatement(
+	ctx context.Context, tx *pgx.Conn, resetSQL string, index int, statement script.Statement,
+) error {
+	if r.failure == nil && r.copiesBefore(index) {
+		if err := r.runUnderSavepoint(ctx, tx, resetSQL, r.copyTables); err != nil {
+			return err
+		}
+	}
+
+	if r.failure == nil && slices.Contains(r.SavedStatements, index) {
+		err := r.saveStatement(ctx, tx, statement)
+		if _, isRefusal := errors.AsType[*ops.Error](err); err != nil && (!isRefusal || tx.PgConn().TxStatus() != 'T') {
+			return err // PostgreSQL would have refused the statement too
+		}
+		r.failure = err
+	}
+	r.isSaving = r.failure == nil
+	return r.keepPromise(ctx, false)
+}
+
+// AfterStatement follows each of ListWatchedStatements.
+func (r *Recorder) AfterStatement(ctx context.Context, tx *pgx.Conn) error {
+	return r.countSavedWrites(ctx, tx)
+}
+
+// WantsRepeat reports whether an attempt that has ended with this error should be repeated at once.
+func (r *Recorder) WantsRepeat(err error) bool { return errors.Is(err, errRepeat) }
+
+// prepareRepeat reports whether another attempt may save the rows that this one has missed.
+func (r *Recorder) prepareRepeat() bool {
+	unsaved, hasUnsaved := errors.AsType[*unsavedWriteError](r.failure)
+	if !hasUnsaved || r.repeats == maxRepeats {
+		return false
+	}
+	isMissed := func(t SavedTable) bool { return !t.IsCopied() && slices.Contains(unsaved.tables, t.Name) }
+	missed := ops.Filter(r.Tables, isMissed)
+	if len(missed) < len(unsaved.tables) {
+		return false
+	}
+
+	r.repeats++
+	isBrief := time.Since(r.startedAt) < maxTimeForLateCopy
+	if r.repeats == maxRepeats && isBrief && checkCopiedBytes(append(missed, r.ListCopiedTables()...)) == nil {
+		r.copyWhole(isMissed)
+	}
+	r.failure = nil
+	return true
+}
+
+// ListTablesToLock returns the tables whose writers the saving would wait for.
+func (r *Recorder) ListTablesToLock() []string {
+	if r.failure != nil {
+		return nil
+	}
+	return ops.Map(r.ListCopiedTables(), getName)
+}
+
+// SkipSaving lets the file run without an undo, because other sessions hold its tables.
+func (r *Recorder) SkipSaving() {
+	tables := DescribeTables(r.ListCopiedTables())
+	r.failure = newReason("Other sessions kept dbbot from saving the values of %s.", tables)
+}
+
+// FinishSaving runs before the commit. It returns an error only if the commit must not follow.
+func (r *Recorder) FinishSaving(ctx context.Context, tx *pgx.Conn, resetSQL string) error {
+	if !r.isSaving || (!r.MayWrite && len(r.Tables) == 0) {
+		return r.checkBeforeCommit(ctx, tx, resetSQL)
+	}
+
+	// Deferred triggers may write. Their errors are the file's own, and they need its settings.
+	if err := connect.ExecScript(ctx, tx, runDeferredSQL, resetSQL); err != nil {
+		return err
+	}
+	if err := r.runUnderSavepoint(ctx, tx, resetSQL, r.finish); err != nil {
+		return err
+	}
+	if r.prepareRepeat() {
+		return errRepeat
+	}
+	return r.checkBeforeCommit(ctx, tx, resetSQL)
+}
+
+// runUnderSavepoint returns only conflicts of locks, and errors that have ended the session.
+func (r *Recorder) runUnderSavepoint(
+	ctx context.Context, tx *pgx.Conn, resetSQL string, work func(context.Context, *pgx.Conn) error,
+) error {
+	if err := connect.ExecScript(ctx, tx, "SAVEPOINT dbbot_undo"); err != nil {
+		return err
+	}
+
+	err := work(ctx, tx)
+	conflicts := []string{pgerrcode.LockNotAvailable, pgerrcode.DeadlockDetected, pgerrcode.QueryCanceled}
+	switch {
+	case err == nil:
+		return connect.ExecScript(ctx, tx, "RELEASE dbbot_undo", resetSQL)
+	case slices.Contains(conflicts, connect.SQLState(err)) || tx.IsClosed() || ctx.Err() != nil:
+		return err
+	}
+
+	r.failure = err
+	if _, hasReason := errors.AsType[*ops.Error](err); !hasReason {
+		r.failure = &ops.Error{Message: "PostgreSQL did not let dbbot save its values" + describeCode(err), Cause: err}
+	}
+	return connect.ExecScript(ctx, tx, "ROLLBACK TO dbbot_undo", "RELEASE dbbot_undo")
+}
+
+func describeCode(err error) string {
+	if code := connect.SQLState(err); code != "" {
+		return " (" + code + ")."
+	}
+	return "."
+}
+
+// AfterFile completes the reverse of a committed file.
+func (r *Recorder) AfterFile(ctx context.Context, conn *pgx.Conn) {
+	if r.failure == nil && !r.isChecked {
+		after, err := r.readUnlockedSums(ctx, conn)
+		r.failure = cmp.Or(err, r.checkResult(after))
+	}
+	if r.failure == nil && len(r.Tables) > 0 {
+		r.failure = r.summarize(ctx, conn)
+	}
+	if r.failure == nil && r.MayWrite {
+		r.sumAdditions(ctx, conn)
+	}
+	r.before = nil
+	r.isKept = r.failure == nil
+}

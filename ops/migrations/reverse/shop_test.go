@@ -1,0 +1,327 @@
+package reverse_test
+
+import (
+	"cmp"
+	"context"
+	_ "embed"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup/restore/dbserver"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/reverse"
+	"github.com/dbbot/dbbot/ops/migrations/review"
+	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
+	"github.com/dbbot/dbbot/ops/migrations/runner"
+	"github.com/dbbot/dbbot/ops/pg/clients"
+	"github.com/dbbot/dbbot/ops/pg/script"
+	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/testkit"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+)
+
+func TestMain(m *testing.M) { os.Exit(clustertest.Run(m)) }
+
+//go:embed testdata/shop.sql
+var shopSQL string
+
+// shop is a database whose owner is no superuser, and a twin that gets the application's writes but no migration.
+type shop struct {
+	t            testing.TB
+	url, twinURL string
+	visitor      string
+	folder       planner.Folder
+	service      runner.Service
+	requests     int
+
+	recorders []*reverse.Recorder
+	upSteps   []planner.Step
+
+	onPhase     func(phase string)
+	afterSaving func() // the rows of a statement; may be nil
+	earlierWait apply.Wait
+
+	rehearsesUndo   bool
+	differingObject string // that the check after an undo should find
+}
+
+func newShop(t testing.TB, moreSQL string) *shop {
+	t.Helper()
+	superuserURL := clustertest.NewDatabase(t)
+	owner, ownerURL := clustertest.NewRole(t, superuserURL, "owner", "CREATEDB")
+	s := &shop{t: t, folder: planner.Folder{Tool: planner.GolangMigrate, Dir: t.TempDir()}}
+	s.visitor, _ = clustertest.NewRole(t, superuserURL, "visitor", "")
+
+	fill := func(superuserURL string) string {
+		address, err := url.Parse(superuserURL)
+		testkit.FailOnError(t, err)
+		clustertest.Exec(t, superuserURL,
+			"ALTER DATABASE "+address.Path[1:]+" OWNER TO "+owner, "ALTER SCHEMA public OWNER TO "+owner)
+
+		own, err := url.Parse(ownerURL)
+		testkit.FailOnError(t, err)
+		own.Path = address.Path
+		clustertest.Exec(t, own.String(), s.nameRoles(shopSQL+moreSQL))
+		return own.String()
+	}
+	s.url = fill(superuserURL)
+	s.twinURL = fill(clustertest.NewDatabase(t))
+	s.startService(s.url)
+	return s
+}
+
+func (s *shop) startService(databaseURL string) {
+	t := s.t
+	s.onPhase = func(string) {}
+	rehearser := rehearse.New(slog.New(slog.NewTextHandler(t.Output(), nil)))
+	t.Cleanup(rehearser.Close)
+	database := runner.Database{URL: ops.Secret(databaseURL), Tool: s.folder.Tool}
+	database.Rehearsal = &rehearse.Options{
+		Alias:             "shop",
+		URL:               database.URL,
+		Tool:              s.folder.Tool,
+		CopiesSmallTables: true,
+		Room:              dbserver.LiveSpace{},
+	}
+	s.service = runner.New(map[string]runner.Database{"shop": database}, rehearser, nil)
+}
+
+func (s *shop) nameRoles(sql string) string { return strings.ReplaceAll(sql, "visitor", s.visitor) }
+
+func (s *shop) readStatus() (apply.Server, planner.Status) {
+	s.t.Helper()
+	set, err := s.folder.Load()
+	testkit.FailOnError(s.t, err)
+	server, history, err := s.service.ReadHistory(s.t.Context(), "shop")
+	testkit.FailOnError(s.t, err)
+	return server, set.CompareWith(history)
+}
+
+// rehearse adds the files to a folder of golang-migrate, and rehearses them.
+func (s *shop) rehearse(files ...string) reverse.Set {
+	s.t.Helper()
+	for i, sql := range files {
+		path := filepath.Join(s.folder.Dir, fmt.Sprintf("%d%02d_change.up.sql", s.requests+1, i))
+		testkit.FailOnError(s.t, os.WriteFile(path, []byte(s.nameRoles(sql)), 0o600))
+	}
+
+	_, status := s.readStatus()
+	var err error
+	s.upSteps, err = status.PlanUp(0, "")
+	testkit.FailOnError(s.t, err)
+
+	session := s.service.NewSession("shop")
+	defer session.Close()
+	trace := session.Rehearse(s.t.Context(), review.ToParsedSteps(apply.ParseSteps(s.upSteps)), review.Merged)
+	if trace.Reverses.Reverses == nil {
+		s.t.Fatalf("the rehearsal is incomplete: %+v %s %s", trace.Failure, trace.RefusalReason, trace.StopReason)
+	}
+	return trace.Reverses
+}
+
+func (s *shop) runSteps(steps []apply.PreparedStep) error {
+	server, _ := s.readStatus()
+	s.requests++
+	_, err := s.service.RunSteps(s.t.Context(), runner.Run{
+		Database:    "shop",
+		Request:     approval.Request{ID: approval.RequestID(s.requests), RequestedAt: time.Now()},
+		Identity:    server.Identity(),
+		Steps:       steps,
+		Progress:    func(phase string, _, _ int64) { s.onPhase(phase) },
+		EarlierWait: s.earlierWait,
+	})
+	return err
+}
+
+// observer lets a test write between the saving of a statement's rows and that statement.
+type observer struct {
+	*reverse.Recorder
+	afterSaving func()
+}
+
+func (o observer) BeforeStatement(ctx context.Context, tx *pgx.Conn, resetSQL string, i int, s script.Statement) error {
+	err := o.Recorder.BeforeStatement(ctx, tx, resetSQL, i, s)
+	if o.afterSaving != nil {
+		o.afterSaving()
+	}
+	return err
+}
+
+// removeFiles empties the folder, whose files must not be applied.
+func (s *shop) removeFiles() {
+	s.folder.Dir = s.t.TempDir()
+}
+
+// apply runs the rehearsed files. It returns why they cannot be undone, or "".
+func (s *shop) apply(set reverse.Set) (reason string) {
+	s.t.Helper()
+	steps := apply.ParseSteps(s.upSteps)
+	s.recorders = reverse.NewRecorders(set, int64(s.requests+1), time.Now())
+	for i, recorder := range s.recorders {
+		if recorder != nil {
+			steps[i].Observer = observer{recorder, s.afterSaving}
+		}
+	}
+	testkit.FailOnError(s.t, s.runSteps(steps))
+
+	if set.Obstacle != nil {
+		return set.Obstacle.Reason
+	}
+	for _, recorder := range s.recorders {
+		if _, err := recorder.Result(); err != nil {
+			s.t.Log(ops.ErrorMessage(err, err.Error()), err)
+			reason = reverse.Explain(err)
+		}
+	}
+	return reason
+}
+
+func (s *shop) migrate(files ...string) {
+	s.t.Helper()
+	if reason := s.apply(s.rehearse(files...)); reason != "" {
+		s.t.Fatalf("no reverse: %s", reason)
+	}
+}
+
+// write runs statements of the application in the database and its twin.
+func (s *shop) write(sql string) {
+	s.t.Helper()
+	clustertest.Exec(s.t, s.url, sql)
+	clustertest.Exec(s.t, s.twinURL, sql)
+}
+
+func (s *shop) listReversesNewestFirst() (all []*reverse.Reverse) {
+	for _, recorder := range slices.Backward(s.recorders) {
+		recorded, err := recorder.Result()
+		testkit.FailOnError(s.t, err)
+		all = append(all, recorded)
+	}
+	return all
+}
+
+func (s *shop) readSince() (since reverse.LaterWrites, _ error) {
+	read := reverse.ReadLaterWrites(s.recorders[0].History(), s.listReversesNewestFirst())
+	_, err := s.service.RunReadOnly(s.t.Context(), "shop", edit.StoreResult(&since, read))
+	return since, err
+}
+
+// undo undoes the last run.
+func (s *shop) undo(values map[string]string) reverse.LaterWrites {
+	s.t.Helper()
+	since, err := s.readSince()
+	testkit.FailOnError(s.t, err)
+	choices := reverse.Choices{Values: values, AppliesDeletions: len(since.Orphans) > 0}
+
+	var reversed []planner.Migration
+	for i, recorded := range s.listReversesNewestFirst() {
+		m := s.upSteps[len(s.upSteps)-1-i].Migration
+		m.Down = planner.NewGeneratedFile(m.Name, recorded.FormatSQL(choices), "")
+		s.t.Log(string(m.Down.SQL))
+		reversed = append(reversed, m)
+	}
+
+	_, status := s.readStatus()
+	steps, err := status.WithReverses(reversed).PlanUndo(int64(s.requests), s.upSteps[0].From)
+	testkit.FailOnError(s.t, err)
+	if s.rehearsesUndo {
+		session := s.service.NewSession("shop")
+		trace := session.Rehearse(s.t.Context(), review.ToParsedSteps(apply.ParseSteps(steps)), review.Merged)
+		session.Close()
+		if trace.Failure != nil {
+			s.t.Errorf("the rehearsal of the undo failed: %+v", trace.Failure)
+		}
+	}
+	testkit.FailOnError(s.t, s.runSteps(apply.ParseSteps(steps)))
+
+	var object string
+	read := reverse.FindRemainingDifference(s.recorders[0].History(), s.listReversesNewestFirst())
+	_, err = s.service.RunReadOnly(s.t.Context(), "shop", edit.StoreResult(&object, read))
+	if err != nil || object != s.differingObject {
+		s.t.Errorf("the check after the undo found %q, %v", object, err)
+	}
+	return since
+}
+
+// readUnreturned returns the rows that the last undo has left out.
+func (s *shop) readUnreturned() (counts []reverse.Count) {
+	s.t.Helper()
+	read := reverse.ReadUnreturnedRows(s.listReversesNewestFirst())
+	_, err := s.service.RunReadOnly(s.t.Context(), "shop", edit.StoreResult(&counts, read))
+	testkit.FailOnError(s.t, err)
+	return counts
+}
+
+// listUnreturnedKeys returns all those rows as "orders 7", from the query that people can run.
+func (s *shop) listUnreturnedKeys() []string {
+	s.t.Helper()
+	sql := reverse.JoinValueQueries(s.readUnreturned())
+	if sql == "" {
+		return nil
+	}
+	const keysSQL = `SELECT string_agg(DISTINCT "table" || ' ' || key, ';') FROM (%s) shown`
+	return strings.Split(clustertest.QueryText(s.t, s.url, fmt.Sprintf(keysSQL, sql)), ";")
+}
+
+// describe returns the lines of pg_dump and the rows. They are sorted, because the order of columns may differ.
+func (s *shop) describe(databaseURL string) (lines []string) {
+	s.t.Helper()
+	version := clustertest.QueryText(s.t, databaseURL, "SELECT current_setting('server_version_num')::int / 10000")
+	var major int
+	_, err := fmt.Sscan(version, &major)
+	programs, findErr := clients.FindProgramsOrNewer(major)
+	testkit.FailOnError(s.t, cmp.Or(err, findErr))
+
+	dump, err := exec.CommandContext(s.t.Context(), programs.DumpPath,
+		"--schema-only", "-N", "dbbot_migrations", "-T", "schema_migrations", databaseURL).Output()
+	testkit.FailOnError(s.t, err)
+	for line := range strings.Lines(string(dump)) {
+		if !strings.HasPrefix(line, "--") && !strings.HasPrefix(line, `\`) {
+			lines = append(lines, strings.TrimRight(line, ",\n"))
+		}
+	}
+
+	const rowsSQL = `SELECT string_agg(c.oid::regclass || ' ' || unnested::text, E'\n') FROM pg_class c,
+		unnest(xpath('//r/text()', query_to_xml(format(
+			'SELECT (SELECT jsonb_object_agg(key, value::text) FROM json_each(to_json(t))) AS r FROM ONLY %s t',
+			c.oid::regclass), false, false, ''))) unnested
+		WHERE relkind = 'r' AND c.oid >= 16384 AND relname <> 'schema_migrations'
+			AND relnamespace::regnamespace::text <> 'dbbot_migrations'`
+	lines = append(lines, strings.Split(clustertest.QueryText(s.t, databaseURL, rowsSQL), "\n")...)
+	slices.Sort(lines)
+	return lines
+}
+
+func (s *shop) expectTwin() {
+	s.t.Helper()
+	for line, count := range s.compareWithTwin() {
+		s.t.Errorf("%+d compared with the twin: %s", count, line)
+	}
+}
+
+// compareWithTwin returns how much more often each differing line is in the database than in its twin.
+func (s *shop) compareWithTwin() map[string]int {
+	s.t.Helper()
+	counts := map[string]int{}
+	for _, line := range s.describe(s.url) {
+		counts[line]++
+	}
+	for _, line := range s.describe(s.twinURL) {
+		counts[line]--
+	}
+	maps.DeleteFunc(counts, func(_ string, count int) bool { return count == 0 })
+	return counts
+}

@@ -1,0 +1,98 @@
+package reverse
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops/pg/toolhistory"
+	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rules/task"
+)
+
+// The reverses are in the state database, because they may contain secrets, and each role can read the record of the
+// steps in the migrated database.
+var storedRuns = task.Kind[Run]{Name: "reverses", Version: 1, TTL: edit.UndoTTL}
+
+// provedSets carry the result of a rehearsal to the run, whose own rehearsal may fail.
+var provedSets = task.Kind[Set]{Name: "proved_reverses", Version: 1, TTL: edit.UndoTTL}
+
+// SaveProvedSet takes a key that identifies the database and the files.
+func SaveProvedSet(ctx context.Context, store task.Store, key string, set Set) error {
+	return provedSets.Write(ctx, store, key, set)
+}
+
+// ReadProvedSet returns an empty set if none was saved.
+func ReadProvedSet(ctx context.Context, store task.Store, key string) (Set, error) {
+	record, err := provedSets.Read(ctx, store, key)
+	return record.Value, err
+}
+
+// Run has the reverses that a request has kept.
+type Run struct {
+	Request     int64
+	RequestedAt time.Time
+	History     toolhistory.TableName
+	Files       []StoredFile
+
+	// Unsummarized has the files that were stored before their commits. Only the history shows whether these followed.
+	Unsummarized []StoredFile `json:",omitempty"`
+
+	IrreversibleFile, Reason string // the last file without a reverse, and a sentence about it; may be empty
+}
+
+// StoredFile also says what the history needs of the file, because a revert removes that from the folder.
+type StoredFile struct {
+	Name, Path, Sum string
+	Version         uint64
+	Step            int // of the run
+	Reverse         *Reverse
+}
+
+func buildRunKey(database string, request int64) string { return fmt.Sprint(database, " ", request) }
+
+// SaveRun stores a run for a week.
+func SaveRun(ctx context.Context, store task.Store, database string, run Run) error {
+	return storedRuns.Write(ctx, store, buildRunKey(database, run.Request), run)
+}
+
+// ReadRun returns the zero value if the request has kept nothing, or if its saved rows have expired.
+func ReadRun(ctx context.Context, store task.Store, database string, request int64) (Run, error) {
+	record, err := storedRuns.Read(ctx, store, buildRunKey(database, request))
+	if err != nil || record.ReadAt.Sub(record.Value.RequestedAt) >= edit.UndoTTL {
+		return Run{}, err
+	}
+	return record.Value, nil
+}
+
+// Summarize adds the unsummarized files to the others. It only reads the migrated database.
+func (r *Run) Summarize(ctx context.Context, tx *pgx.Conn) error {
+	for _, file := range r.Unsummarized {
+		s := saver{Reverse: file.Reverse, table: edit.NewMigrationUndoTable(r.Request, r.RequestedAt, file.Step)}
+		var exists bool
+		err := tx.QueryRow(ctx, "SELECT pg_catalog.to_regclass($1) IS NOT NULL", s.table.String()).Scan(&exists)
+		if err == nil && exists { // otherwise it has saved nothing, or ReadLaterWrites refuses it
+			err = s.summarize(ctx, tx)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	r.Files = append(r.Files, r.Unsummarized...)
+	r.Unsummarized = nil
+	return nil
+}
+
+// ForgetValues is for files whose values have returned, and that stay applied. A later undo only changes the history.
+func ForgetValues(ctx context.Context, store task.Store, database string, request int64, names []string) error {
+	return storedRuns.Update(ctx, store, buildRunKey(database, request), func(run *Run, _ time.Time) {
+		for _, file := range slices.Concat(run.Files, run.Unsummarized) {
+			if slices.Contains(names, file.Name) {
+				*file.Reverse = Reverse{}
+			}
+		}
+	})
+}

@@ -1,0 +1,112 @@
+package compare
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgerrcode"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/migrations/review/access"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint"
+	"github.com/dbbot/dbbot/ops/migrations/review/probe"
+)
+
+// addBrokenCalls adds a finding for each call. A lost result column is only a note if its function fails anyway.
+func (r *Report) addBrokenCalls(brokenCalls []call, failures []probe.Failure) {
+	for _, c := range brokenCalls {
+		failsInBody := func(f probe.Failure) bool { return f.Function == c.function && f.Table == "" && f.IsCertain }
+
+		finding := c.describeFailure()
+		if c.lacksResultColumn() && slices.ContainsFunc(failures, failsInBody) {
+			finding.Level = lint.Note
+		}
+		r.Findings = append(r.Findings, finding)
+	}
+}
+
+// addBrokenCode adds one finding for failures with the same cause. It names what people do, if a statement has met the error.
+// A function gets only one finding, because its errors often follow from each other.
+func (r *Report) addBrokenCode(failures []probe.Failure, brokenCalls []call) {
+	if ofTables := ops.Filter(failures, usesTable); len(ofTables) > 0 {
+		failures = ofTables
+	}
+	first := failures[0]
+	isKnown := func(f lint.Finding) bool {
+		return f.Rule == lint.BrokenCodeRule && f.Name == first.Function && f.Name != ""
+	}
+	isExplained := slices.ContainsFunc(brokenCalls, func(c call) bool { return c.explains(first) })
+	if isExplained || slices.ContainsFunc(r.Findings, isKnown) {
+		return
+	}
+
+	f := lint.Finding{Rule: lint.BrokenCodeRule, Level: lint.Warning, Table: first.Table, Name: first.Function}
+	forecast, name, message := "will fail", ops.PrintableName(first.Function), ops.RedactedExcerpt(first.Message)
+	if !first.IsCertain {
+		forecast, f.Why = "may fail", "It failed with made-up values."
+	}
+
+	switch {
+	case first.Code == "":
+		f.Message, f.Why = describeActions(failures)+" may do nothing: a trigger skips the row.", "PostgreSQL reports no error for that."
+	case usesTable(first):
+		f.Message = fmt.Sprintf("%s %s: %s.", describeActions(failures), forecast, cmp.Or(describeCause(first), message))
+	case first.Table != "":
+		f.Message = fmt.Sprintf("A trigger on %s has a statement that will fail: %s.", TableKey(first.Table), describeCause(first))
+	default:
+		f.Message = fmt.Sprintf("Calls of %s %s: %s.", name, forecast, message)
+		if first.Command == probe.CommandPlan {
+			f.Message = fmt.Sprintf("%s has a statement that will fail: %s.", name, message)
+		}
+		f.Plural = access.NewPlural(fmt.Sprintf("These functions %s (%s):", forecast, message), f.Why, first.Function)
+	}
+	r.Findings = append(r.Findings, f)
+}
+
+var (
+	userActions  = map[string]string{"INSERT": "Sign-up", "UPDATE": "Updating a user's account", "DELETE": "Deleting a user"}
+	tableActions = map[string]string{
+		"SELECT": "Reads of ", "INSERT": "Inserts into ", "UPDATE": "Updates of ", "DELETE": "Deletes from ",
+		probe.CommandReturning: "Inserts that return the new row of ",
+	}
+)
+
+// describeActions names the failing statements in the terms of the application.
+func describeActions(failures []probe.Failure) string {
+	var tables, commands []string
+	for _, f := range failures {
+		if f.Table == probe.UsersTable {
+			return userActions[f.Command]
+		}
+		tables = ops.AppendNew(tables, TableKey(f.Table).String())
+		commands = ops.AppendNew(commands, f.Command)
+	}
+
+	if len(commands) > 1 {
+		return "Writes to " + ops.JoinNames(tables, len(tables))
+	}
+	return tableActions[commands[0]] + ops.JoinNames(tables, len(tables))
+}
+
+var missingObject = lazyregexp.New(`^(?:function ([^(]+\(.*\))|(?:relation|type) "(.+)") does not exist$`)
+
+// describeCause returns "" for an error outside functions. An object that a function misses often exists, but not on its
+// search path.
+func describeCause(f probe.Failure) string {
+	name, message := ops.PrintableName(f.Function), strings.TrimSuffix(ops.RedactedExcerpt(f.Message), ".")
+	missing := missingObject.FindStringSubmatch(message)
+	switch {
+	case f.Function == "":
+		return ""
+	case f.Code == pgerrcode.StatementTooComplex:
+		return name + " is called in an endless recursion"
+	case missing == nil:
+		return "in " + name + ", " + message
+	case missing[1] != "":
+		return name + " calls " + missing[1] + ", which it cannot find"
+	}
+	return name + " uses " + missing[2] + ", which it cannot find"
+}

@@ -1,0 +1,115 @@
+package compare
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	pg "github.com/pganalyze/pg_query_go/v6"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrations/review/access"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint"
+	"github.com/dbbot/dbbot/ops/pg/catalog"
+	"github.com/dbbot/dbbot/ops/pg/sqltree"
+)
+
+// compareView judges a view that bypasses row security, and did so before the migration. Its query alone decides what its readers
+// see. The linter reports views that begin to bypass it.
+func (t tablePair) compareView(after *Snapshot) (findings []lint.Finding) {
+	roles := after.catalogue.ListReaders(string(t.after.Key))
+	if !t.before.BypassesRowSecurity || !t.after.BypassesRowSecurity || len(roles) == 0 {
+		return nil
+	}
+
+	add := func(change, oldSQL, newSQL string) {
+		findings = append(findings, lint.Finding{
+			Rule: "no-row-security", Level: lint.Warning, Effect: access.ChangedView, Table: string(t.after.Key), Before: oldSQL, After: newSQL,
+			Message: fmt.Sprintf("%s bypasses row security for %s, and %s.", t.after.Key, ops.JoinNames(roles, len(roles)), change),
+		})
+	}
+
+	old, now := parseView(t.before.ViewSQL), parseView(t.after.ViewSQL)
+	if old.filter != now.filter {
+		add("has another filter", old.filter, now.filter)
+		if access.FilterStaysTiedToCaller(old.condition, now.condition, old.onlyTable, roles) { // as for a policy
+			findings[0].Level = lint.Note
+		}
+	}
+
+	var newColumns []string
+	for _, c := range t.after.Columns {
+		oldSQL, existed := old.columns[c.Name]
+		isSame := old.removeQualifier(oldSQL) == old.removeQualifier(now.columns[c.Name])
+		if existed && !isSame { // the old expression may have hidden values
+			add("shows other values in "+ops.PrintableName(c.Name), oldSQL, now.columns[c.Name])
+		}
+		if !now.mayDependOnUser && !t.before.hasColumn(c.Name) {
+			newColumns = append(newColumns, c.Name)
+		}
+	}
+	if len(newColumns) > 0 {
+		add("now also shows "+ops.JoinNames(newColumns, len(newColumns)), "", "")
+	}
+	return findings
+}
+
+// addLostViewColumns reports the columns that a view lacks after it was dropped and created again. It warns only
+// without recorded statements, which would show whether the application reads them.
+func (t tablePair) addLostViewColumns(report *Report, hasStatements bool) {
+	isLost := func(c catalog.Column) bool { return t.findColumnAfter(c.Number).Name == "" }
+	names := ops.Map(ops.Filter(t.before.Columns, isLost), func(c catalog.Column) string { return c.Name })
+	for _, name := range names {
+		report.LostViewColumns = append(report.LostViewColumns, Object{t.before.Key, name})
+	}
+	if len(names) == 0 || hasStatements {
+		return
+	}
+
+	report.Findings = append(report.Findings, lint.Finding{
+		Rule: "drop-column", Level: lint.Warning, Table: string(t.after.Key),
+		Message: fmt.Sprintf("The view %s no longer has %s.", t.after.Key, ops.JoinNames(names, len(names))),
+		Why:     "Queries that read such a column fail.",
+		Plural:  access.NewPlural("These views lose columns:", "Queries that read them fail.", t.after.Key.String()),
+	})
+}
+
+type parsedView struct {
+	columns         map[string]string // their SQL by name; those of a UNION are a part of its filter
+	filter          string            // the query without its columns and its order
+	condition       *pg.Node          // of its WHERE clause; may be nil
+	onlyTable       string            // the name or alias of its table; empty if it has several
+	mayDependOnUser bool
+}
+
+// removeQualifier removes the view's only table from the names of columns. PostgreSQL adds it when a second table is joined.
+func (view parsedView) removeQualifier(sql string) string {
+	if view.onlyTable == "" {
+		return sql
+	}
+	return strings.ReplaceAll(sql, sqltree.QuoteIdentifier(view.onlyTable)+".", "")
+}
+
+func parseView(viewSQL string) parsedView {
+	tree, err := pg.Parse(access.SimplifyCondition(viewSQL))
+	if err != nil || len(tree.GetStmts()) != 1 {
+		return parsedView{filter: viewSQL}
+	}
+
+	view, query := parsedView{columns: map[string]string{}}, tree.GetStmts()[0].GetStmt()
+	for _, node := range query.GetSelectStmt().GetTargetList() {
+		target := node.GetResTarget()
+		name := cmp.Or(target.GetName(), sqltree.UnqualifiedName(target.GetVal().GetColumnRef().GetFields()))
+		view.columns[name] = sqltree.ExpressionSQL(target.GetVal())
+	}
+
+	view.condition = query.GetSelectStmt().GetWhereClause()
+	if from := query.GetSelectStmt().GetFromClause(); len(from) == 1 {
+		view.onlyTable = cmp.Or(from[0].GetRangeVar().GetAlias().GetAliasname(), from[0].GetRangeVar().GetRelname())
+	}
+
+	query.GetSelectStmt().TargetList, query.GetSelectStmt().SortClause = nil, nil
+	view.filter = strings.TrimSuffix(strings.TrimPrefix(sqltree.Deparse(query), "SELECT "), ";")
+	sqltree.Walk(query, func(n *pg.Node) { view.mayDependOnUser = view.mayDependOnUser || access.MayAskForCaller(n) })
+	return view
+}

@@ -1,0 +1,101 @@
+package lint
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrations/review/access"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
+)
+
+var levelsBySeverity = map[ops.Severity]Level{ops.OK: Note, ops.Warning: Warning, ops.Critical: Severe}
+
+// addResultFindings adds what the catalogues before and after the plan show to the findings about its files.
+func (p *planCheck) addResultFindings(steps []ParsedStep, findingsByStep [][]Finding) {
+	if len(p.statements) == 0 {
+		return
+	}
+	add := func(f Finding, cause access.Statement) {
+		f.Statement, f.Line = cause.Index, steps[cause.Step].Script.Statements[cause.Index].Line
+		findingsByStep[cause.Step] = append(findingsByStep[cause.Step], f)
+	}
+
+	comparison := cmp.Or(steps[0].Rehearsal.Comparison, &Comparison{})
+	for step, findings := range findingsByStep {
+		findingsByStep[step] = p.removeReplacedIndexFindings(findings, comparison)
+	}
+
+	known := slices.Concat(findingsByStep...)
+	for _, f := range comparison.Findings {
+		f.IsFromRehearsal = true
+		if why := p.explainHarmlessCalls(f, comparison); why != "" {
+			f.Level, f.Why = Note, why
+		}
+		if !comparison.isKnownLoss(f, known) {
+			add(f, p.findStatementAbout(f))
+		}
+	}
+
+	for _, lost := range comparison.LostIndexes {
+		if !slices.ContainsFunc(known, lost.isReportedBy) {
+			add(p.judgeLostIndex(lost), p.findCauseOfLostIndex(lost))
+		}
+	}
+
+	if effects := steps[0].Rehearsal.Effects; effects != nil {
+		for _, f := range p.judgeEffects(*effects, known, findingsByStep) {
+			f.IsFromRehearsal = true
+			add(f, p.findCauseOfEffect(f, steps))
+		}
+	}
+
+	plan := access.Plan{Statements: p.statements, State: p.schema, Before: comparison.Before, After: comparison.After, Traffic: comparison.Traffic}
+	for _, f := range access.Check(plan) {
+		add(Finding{
+			Rule: f.Rule, Level: levelsBySeverity[f.Severity], Table: f.Table, Message: f.Message, Why: f.Why, SaferSQL: f.SaferSQL,
+			Effect: f.Effect, Before: f.Before, After: f.After, Plural: f.Plural,
+			Policy: f.Policy,
+		}, f.Cause)
+	}
+}
+
+// explainHarmlessCalls returns a sentence if probably nobody makes the calls of a function that now fail. The live statements
+// are checked separately.
+func (p *planCheck) explainHarmlessCalls(f Finding, c *Comparison) string {
+	switch {
+	case f.Rule != "function-dropped" || c.After.Objects == nil || access.IsCalledInDatabase(f.Name, c.After):
+		return ""
+	case access.IsCalledInDatabase(f.Name, c.Before):
+		return "The policies and functions that called it no longer do."
+	case p.schema.ExposesNewTables && !slices.Contains(c.BrokenNamedCalls, f.Name):
+		return "Only calls by position fail, and Supabase's API names the arguments."
+	case c.isUncalled(f.Name):
+		return "No live statement calls it. Check code that runs rarely."
+	}
+	return ""
+}
+
+// isKnownLoss reports whether the finding of a statement has the same table or column, or everything in a schema.
+func (c *Comparison) isKnownLoss(lost Finding, findings []Finding) bool {
+	return lost.LosesData && slices.ContainsFunc(findings, func(known Finding) bool {
+		isUnnamedLoss := known.LosesData && known.Table == "" && lost.Name == ""
+		renamed, exists := c.After.Tables[known.Table]
+		isSameTable := known.Table == lost.Table || exists && renamed.OID == c.Before.Tables[lost.Table].OID
+		return isUnnamedLoss || known.Rule == lost.Rule && isSameTable && known.Name == lost.Name
+	})
+}
+
+// findStatementAbout returns the last statement that names the object of a finding, or else the last one of the plan. It prefers
+// one at which the file allows the finding.
+func (p *planCheck) findStatementAbout(f Finding) access.Statement {
+	_, table := schema.SplitKey(f.Table)
+	naming := ops.Filter(p.statements, func(s access.Statement) bool {
+		return strings.Contains(strings.ToLower(s.Text), strings.ToLower(cmp.Or(f.Name, table)))
+	})
+	allowing := ops.Filter(naming, func(s access.Statement) bool { return slices.Contains(s.AllowedRules, f.Rule) })
+
+	byPreference := slices.Concat(p.statements[len(p.statements)-1:], naming, allowing)
+	return byPreference[len(byPreference)-1]
+}

@@ -1,0 +1,261 @@
+package lint
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgerrcode"
+	pg "github.com/pganalyze/pg_query_go/v6"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/safersql"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrations/rowcheck"
+	"github.com/dbbot/dbbot/ops/pg/sqltree"
+)
+
+// partitionRequirements finds rows in the wrong partition: rows outside the bounds of a table that becomes a partition, and
+// rows of the default partition that belong to the new one.
+func (j *judgedStatement) partitionRequirements() (requirements []rowcheck.Requirement) {
+	add := func(parent string, bounds *pg.PartitionBoundSpec, attached string) {
+		isWithinBounds := safersql.PartitionBounds(j.schema.Facts, parent, bounds)
+		if isWithinBounds == "" {
+			return
+		}
+		if _, exists := j.schema.Tables[attached]; exists {
+			requirements = append(requirements, rowcheck.Requirement{
+				Code:             pgerrcode.CheckViolation,
+				OffendingRowsSQL: "SELECT * FROM " + sqltree.TableSQL(schema.SplitKey(attached)) + " WHERE NOT (" + isWithinBounds + ")",
+				Problem:          "they are outside its bounds",
+				Table:            attached,
+			})
+		}
+		if defaultPartition := j.schema.DefaultPartition(parent); defaultPartition != "" {
+			requirements = append(requirements, rowcheck.Requirement{
+				Code:             pgerrcode.CheckViolation,
+				OffendingRowsSQL: "SELECT * FROM " + sqltree.TableSQL(schema.SplitKey(defaultPartition)) + " WHERE " + isWithinBounds,
+				Problem:          "they belong to the new partition",
+				Table:            defaultPartition,
+			})
+		}
+	}
+	if c := j.Node.GetCreateStmt(); c.GetPartbound() != nil {
+		add(j.schema.KeyOfRelation(c.GetInhRelations()[0].GetRangeVar()), c.GetPartbound(), "")
+	}
+	for _, c := range sqltree.AlterCommands(j.Node) {
+		if p := c.GetDef().GetPartitionCmd(); p.GetBound() != nil {
+			add(j.alteredTable(), p.GetBound(), j.schema.KeyOfRelation(p.GetName()))
+		}
+	}
+	return requirements
+}
+
+const (
+	// maxCountedRows is the number at which a count ends, since a higher number would not change the finding.
+	maxCountedRows = 1000
+	// maxCountQueries limits each kind of optional query for a plan.
+	maxCountQueries = 50
+	// CountTimedOut is the value in Facts.CountedRows for a query that took too long.
+	CountTimedOut = -1
+)
+
+// ListRowRequirements returns the requirements of a step, also those whose queries dbbot would not run in a real database.
+func ListRowRequirements(step ParsedStep, f schema.Facts) []rowcheck.Requirement {
+	check := newPlanCheck([]ParsedStep{step}, f)
+	check.checkFile(step)
+	return check.rowRequirements
+}
+
+// checkOffendingRows finds existing rows because of which PostgreSQL refuses the statement, unless a previous statement may
+// have corrected them.
+func checkOffendingRows(s *judgedStatement) {
+	table := s.schema.KeyOfRelation(cmp.Or(s.Node.GetIndexStmt().GetRelation(), s.Node.GetAlterTableStmt().GetRelation()))
+	primaryKey := func(r *pg.RangeVar) []string { return s.schema.Tables[s.schema.KeyOfRelation(r)].PrimaryKey() }
+	var requirements []rowcheck.Requirement
+	if table != "" {
+		requirements = rowcheck.ListRequirements(s.schema.AddSchemasToNames(s.convertValidateToAdd()), primaryKey)
+	}
+
+	requirements = slices.Concat(requirements, s.partitionRequirements())
+	for _, r := range requirements {
+		referencedTable := s.schema.KeyOfRelation(r.ReferencedTable)
+		switch {
+		case s.schema.IsCreated(referencedTable) && s.schema.HaveRowsChanged(referencedTable): // nobody knows yet which rows it will have
+			continue
+		case s.schema.IsCreated(referencedTable) && s.schema.IsNewRelation(referencedTable):
+			r.OffendingRowsSQL = r.ReferringRowsSQL
+		}
+		r.Table = cmp.Or(r.Table, table)
+		s.checkRequirement(r)
+	}
+
+	s.checkTypeChanges()
+	if !s.wasTriedOnLiveRows() {
+		s.checkDomainValues()
+		s.checkWrittenRows()
+	}
+}
+
+// checkRequirement applies a requirement to the rows that its table has after the previous statements.
+func (j *judgedStatement) checkRequirement(r rowcheck.Requirement) (rows int64, isCounted bool) {
+	r.OffendingRowsSQL = j.readFromRowsAfterPlan(r.OffendingRowsSQL, r.Table)
+	j.plan.rowRequirements = append(j.plan.rowRequirements, r)
+	return j.reportOffendingRowsOrQueueCount(r)
+}
+
+// markUncheckedIfFilled records that the rows of these tables may make the statement fail, if they have any.
+func (j *judgedStatement) markUncheckedIfFilled(keys ...string) {
+	hasRows := func(key string) bool { return j.schema.TableWithPartitions(key).RowCount() > 0 }
+	if !j.wasTriedOnLiveRows() && slices.ContainsFunc(keys, hasRows) {
+		j.work.HasUncheckedRows = true
+	}
+}
+
+func buildCountQuery(r rowcheck.Requirement) string {
+	hasCounts := strings.Contains(r.OffendingRowsSQL, ", count(*) FROM ")
+	total := "count(*)"
+	if hasCounts {
+		total = "coalesce(sum(count), 0)::bigint"
+	}
+	return fmt.Sprintf("SELECT %s FROM (%s LIMIT %d) r", total, r.OffendingRowsSQL, maxCountedRows)
+}
+
+// countRows returns the number of offending rows from the facts. If they lack it, countRows queues the query.
+func (j *judgedStatement) countRows(r rowcheck.Requirement) (rows int64, isCounted bool) {
+	countQuery := buildCountQuery(r)
+	rows, isCounted = j.schema.CountedRows[countQuery]
+	isOverLimit := r.IsOptional && len(j.plan.countQueries) >= maxCountQueries
+	if !isCounted && !isOverLimit && j.canCountRowsBeforePlan(r) {
+		j.plan.countQueries = append(j.plan.countQueries, countQuery)
+	}
+	return rows, isCounted
+}
+
+// hasUnchangedRows reports whether PostgreSQL has found a row in a table whose rows no earlier statement changes.
+func (j *judgedStatement) hasUnchangedRows(key string) bool {
+	if changes := j.plan.rowChanges[key]; len(changes.statements) > 0 || changes.isUnknown || !j.areOldRowsKnown(key) {
+		return false
+	}
+
+	firstRow := "SELECT FROM (SELECT FROM " + sqltree.TableSQL(schema.SplitKey(key)) + " LIMIT 1) t"
+	rows, _ := j.countRows(rowcheck.Requirement{OffendingRowsSQL: firstRow, Table: key, IsOptional: true})
+	return rows > 0
+}
+
+// reportOffendingRowsOrQueueCount adds a finding if the facts have a count of offending rows. Otherwise it adds the query for this count, if
+// dbbot may run it.
+func (j *judgedStatement) reportOffendingRowsOrQueueCount(r rowcheck.Requirement) (rows int64, isCounted bool) {
+	rows, isCounted = j.countRows(r)
+	j.reportCountedRows(r, rows)
+
+	existing, existed := j.schema.TableBeforePlan(r.Table)
+	hasUnknownRows := !isCounted && !j.areOldRowsKnown(r.Table) || rows == 0 && j.plan.rowChanges[r.Table].hasInserts
+	isUncounted := hasUnknownRows && j.schema.CountedRows != nil && !r.IsOptional
+	if isUncounted && existed && existing.RowCount() > 0 {
+		f := j.newRowsFinding(r)
+		f.Level = Warning
+		if level, _ := levelBySize(existing); level == Note && j.file.Script.IsOneTransaction() {
+			f.Level = Note // a failure comes at once, and leaves nothing behind
+		}
+		f.Why = "PostgreSQL refuses the statement if there are any."
+		j.addRelevantFinding(f.withMessage("Earlier statements change %s, so dbbot could not count the conflicting rows: %s.",
+			schema.DisplayName(f.Table), r.Problem))
+	}
+	return rows, isCounted && !hasUnknownRows
+}
+
+func (j *judgedStatement) newRowsFinding(r rowcheck.Requirement) Finding {
+	if j.HasSecret() {
+		return Finding{Table: r.Table}
+	}
+	return Finding{Table: r.Table, OffendingRowsSQL: r.OffendingRowsSQL + ";"}
+}
+
+func (j *judgedStatement) reportCountedRows(r rowcheck.Requirement, rows int64) {
+	f := j.newRowsFinding(r)
+	switch {
+	case rows == CountTimedOut:
+		f.Level = Warning
+		f.Why = "PostgreSQL refuses the statement if there are any."
+		j.addRelevantFinding(f.withMessage("It took too long to count the conflicting rows of %s: %s.", schema.DisplayName(f.Table), r.Problem))
+	case rows > 0:
+		count := ops.FormatCount(int(rows), "row")
+		if rows >= maxCountedRows {
+			count = "At least " + count
+		}
+		verb := ops.Plural(int(rows), "conflicts", "conflict")
+		j.addRelevantFinding(f.withMessage("%s of %s %s: %s.", count, schema.DisplayName(f.Table), verb, r.Problem))
+	}
+}
+
+// convertValidateToAdd returns the statement. If it validates a constraint, the result adds the same constraint instead, since both
+// check the same rows.
+func (j *judgedStatement) convertValidateToAdd() *pg.Node {
+	for _, c := range sqltree.AlterCommands(j.Node) {
+		table := j.alteredTable()
+		con, found := j.schema.Tables[table].Constraint(c.GetName())
+		if c.GetSubtype() != pg.AlterTableType_AT_ValidateConstraint || !found || con.Valid {
+			continue
+		}
+
+		sql := safersql.AlterTable(table, "ADD %s", con.Definition)
+		if con.Clause != nil {
+			clause := &pg.Node{Node: &pg.Node_Constraint{Constraint: con.Clause}}
+			sql = safersql.AlterCommand(table, &pg.AlterTableCmd{Subtype: pg.AlterTableType_AT_AddConstraint, Def: clause})
+		}
+		if tree, err := pg.Parse(strings.TrimSuffix(strings.TrimSuffix(sql, ";"), " NOT VALID")); err == nil {
+			return tree.GetStmts()[0].GetStmt()
+		}
+	}
+	return j.Node
+}
+
+// harmlessFunctions change nothing, although their results differ or need all rows.
+var harmlessFunctions = []string{
+	"count", "max", "min", "row_number", "rank", "gen_random_uuid", "random", "clock_timestamp", "pg_sequence_last_value",
+}
+
+// canCountRowsBeforePlan reports whether dbbot may run the query before the plan: its tables are as they were before the plan, and the
+// query runs only PostgreSQL's own code.
+func (j *judgedStatement) canCountRowsBeforePlan(r rowcheck.Requirement) bool {
+	tree, err := pg.Parse(r.OffendingRowsSQL)
+	if err != nil || j.schema.RanUnknownCode() {
+		return false
+	}
+	canRun := true
+	var customColumns []schema.Column // their type may run other code
+	query := tree.GetStmts()[0].GetStmt()
+	var withQueries []string
+	sqltree.Walk(query, func(n *pg.Node) { withQueries = append(withQueries, n.GetCommonTableExpr().GetCtename()) })
+	sqltree.Walk(query, func(n *pg.Node) {
+		relation := n.GetRangeVar()
+		if relation == nil || relation.GetSchemaname() == "" && slices.Contains(withQueries, relation.GetRelname()) {
+			return
+		}
+		key := schema.RelationKey(relation.GetSchemaname(), relation.GetRelname())
+		t, existed := j.schema.TableBeforePlan(key)
+		newRowsMayHelp := j.plan.rowChanges[key].hasInserts && (r.IsOptional || key == j.schema.KeyOfRelation(r.ReferencedTable))
+		isReadAsChanged := key == r.Table && j.areOldRowsKnown(key) && !newRowsMayHelp
+		canRun = canRun && existed && (isReadAsChanged || !j.schema.HaveRowsChanged(key))
+		for _, c := range t.Columns {
+			if !r.RunsSystemCodeOnly && !isSystemType(c.TypeKey) {
+				customColumns = append(customColumns, c)
+			}
+		}
+	})
+	customValues := j.findCustomValues(query, customColumns)
+	isCustom := func(n *pg.Node) bool { return customValues[n] }
+	sqltree.Walk(query, func(n *pg.Node) {
+		functionName := n.GetFuncCall().GetFuncname()
+		function := sqltree.UnqualifiedName(functionName)
+		canRun = canRun && (function == "" || slices.Contains(harmlessFunctions, function) || schema.IsStableFunction(function))
+		name := sqltree.StringValues(slices.Concat(functionName, n.GetAExpr().GetName())) // of a function or an operator
+		if len(name) > 0 || n.GetTypeCast() != nil {
+			isSystemCode := len(name) < 2 || name[0] == schema.SystemSchema
+			canRun = canRun && isSystemCode && !containsNode(n, isCustom)
+		}
+	})
+	return canRun
+}

@@ -1,0 +1,196 @@
+package lint
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	pg "github.com/pganalyze/pg_query_go/v6"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/locking"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/pg/script"
+	"github.com/dbbot/dbbot/ops/pg/sqltree"
+)
+
+func rewritesRows(l locking.Lock) bool { return l.Rewrite }
+
+func readsRows(l locking.Lock) bool { return l.Rewrite || l.Scan }
+
+// isDisprovedByTrace reports whether the rule expects a lock on the table that a rehearsal did not show.
+func (j *judgedStatement) isDisprovedByTrace(table string) bool {
+	if j.rule.expectsLock == nil || j.rehearsalTrace() == nil {
+		return false
+	}
+	return !slices.ContainsFunc(j.locks, func(l locking.Lock) bool {
+		return (l.Relation == table || j.schema.IsPartition(table, l.Relation)) && j.rule.expectsLock(l)
+	})
+}
+
+// rehearsalTrace returns the statement's trace from a rehearsal, or nil.
+func (j *judgedStatement) rehearsalTrace() *StatementTrace {
+	if j.index >= len(j.file.Traces) {
+		return nil
+	}
+	return j.file.Traces[j.index]
+}
+
+// checkUnforeseenLocks reports locks and rewrites that a rehearsal showed, but the rules did not expect. A weaker lock than
+// expected is no problem.
+func checkUnforeseenLocks(s *judgedStatement) {
+	if s.rehearsalTrace() == nil {
+		return
+	}
+	expectedLocks := locking.Predict(s.Statement, s.schema.Facts)
+	for _, l := range s.locks {
+		if l.BlockedAccess() == "" || l.New {
+			continue
+		}
+		expected, found := findLock(expectedLocks, l.Relation)
+		isAsStrong := locking.StrongerMode(expected.Mode, l.Mode) == expected.Mode
+		if found && isAsStrong && (expected.Rewrite || !l.Rewrite) {
+			continue
+		}
+		f := Finding{
+			Table:   l.Relation,
+			Message: fmt.Sprintf("In the rehearsal, this statement blocked %s of %s", l.BlockedAccess(), schema.DisplayName(l.Relation)),
+		}
+		if l.Rewrite {
+			f.Message += ", and rewrote every row"
+		}
+		f.Message += "."
+		if readsRows(l) {
+			s.addRelevantFinding(f)
+		} else {
+			s.addBriefLockFinding(f)
+		}
+	}
+}
+
+// StatementTrace is what a rehearsal showed about one statement. It is more reliable than the rules, except for things that a
+// rehearsal cannot show.
+type StatementTrace struct {
+	// Locks are the statement's locks on relations that existed before the plan. The mode is empty if the transaction already
+	// had the lock.
+	Locks     []locking.Lock
+	HeldModes map[string]string // by relation: the lock mode that the transaction already had
+	HadRows   bool              // the tables had rows; otherwise PostgreSQL may skip scans that it needs on the real database
+
+	HadLiveRows bool          // the rows were those of the real database; a template may have far fewer
+	Took        time.Duration // in the server, without the network
+
+	WrittenRows map[string]WrittenRows // by relation that the transaction has locked for writes
+}
+
+// WrittenRows counts the writes to a table, including those of triggers, functions and foreign keys.
+type WrittenRows struct{ Inserted, Updated, Deleted int64 }
+
+// countWrittenRows returns what a statement did to a table and its partitions on a copy of the real rows.
+func (p ParsedStep) countWrittenRows(index int, key string, f schema.Facts) (sum WrittenRows, isCounted bool) {
+	if index >= len(p.Traces) || p.Traces[index] == nil || !p.Traces[index].HadLiveRows {
+		return WrittenRows{}, false
+	}
+
+	for relation, rows := range p.Traces[index].WrittenRows {
+		if relation == key || f.IsPartition(key, relation) {
+			sum.Inserted += rows.Inserted
+			sum.Updated += rows.Updated
+			sum.Deleted += rows.Deleted
+			isCounted = true
+		}
+	}
+	return sum, isCounted
+}
+
+// TracedOrExpectedLocks returns the locks of a statement from the rehearsal or, without a rehearsal, those that the rules
+// expect. s is the statement with this index, or a part of its DO block.
+func (p ParsedStep) TracedOrExpectedLocks(index int, s script.Statement, f schema.Facts) []locking.Lock {
+	expected := locking.Predict(s, f)
+	if index >= len(p.Traces) || p.Traces[index] == nil {
+		return expected
+	}
+	var blockLocks []locking.Lock
+	for _, other := range p.Script.Statements[index].ExecutedStatements() {
+		blockLocks = append(blockLocks, locking.Predict(other, f)...)
+	}
+	return slices.DeleteFunc(p.Traces[index].correctExpectedLocks(s, expected), func(l locking.Lock) bool {
+		_, isExpected := findLock(expected, l.Relation)
+		_, isOfBlock := findLock(blockLocks, l.Relation)
+		return !isExpected && isOfBlock // the lock belongs to another statement of the block
+	})
+}
+
+func findLock(locks []locking.Lock, relation string) (l locking.Lock, found bool) {
+	return ops.Find(locks, func(l locking.Lock) bool { return l.Relation == relation })
+}
+
+// correctExpectedLocks replaces the expected locks by those from the rehearsal, as far as it could show them.
+func (s *StatementTrace) correctExpectedLocks(statement script.Statement, expectedLocks []locking.Lock) []locking.Lock {
+	var locks []locking.Lock
+	for _, expected := range expectedLocks {
+		traced, isTraced := findLock(s.Locks, expected.Relation)
+		heldMode := s.HeldModes[expected.Relation]
+		switch {
+		case expected.New: // a rehearsal has no locks on new relations
+			locks = append(locks, expected)
+		case isTraced && locking.StrongerMode(heldMode, traced.Mode) == heldMode: // the earlier lock hides the mode of the statement's own lock
+			expected.Scan = s.scansRelation(statement, expected, traced)
+			expected.Rewrite = traced.Rewrite
+			locks = append(locks, expected)
+		case isTraced:
+			traced.Scan = s.scansRelation(statement, expected, traced)
+			locks = append(locks, traced)
+		case heldMode != "" && locking.StrongerMode(heldMode, expected.Mode) == heldMode:
+			expected.Scan = s.scansRelation(statement, expected, locking.Lock{})
+			expected.Rewrite = false
+			locks = append(locks, expected)
+		}
+	}
+	for _, traced := range s.Locks {
+		if _, isExpected := findLock(expectedLocks, traced.Relation); isExpected {
+			continue
+		}
+		if traced.Mode == "" && !traced.Rewrite { // an earlier statement took the lock
+			continue
+		}
+		traced.Mode = cmp.Or(traced.Mode, locking.AccessExclusive) // a rewrite always needs this mode
+		traced.Scan = s.scansRelation(statement, locking.Lock{}, traced)
+		locks = append(locks, traced)
+	}
+	return locks
+}
+
+// scansRelation reports whether the statement will read all rows of a relation. The rehearsal decides if it had rows. On empty
+// tables, PostgreSQL skips the check of a foreign key, and the planner finds rows in another way, so there the expected lock
+// counts, too.
+func (s *StatementTrace) scansRelation(statement script.Statement, expected, traced locking.Lock) bool {
+	switch {
+	case s.HadRows:
+		return traced.Scan
+	case sqltree.UsesPlanner(statement.Node), statement.Node.GetDoStmt() != nil && traced.BlockedAccess() == "":
+		return expected.Scan
+	case statement.Node.GetCreateStmt().GetPartbound() != nil: // PostgreSQL searches even an empty default partition
+		return traced.Scan
+	}
+	isRehearsalReliable := statement.Node.GetAlterTableStmt() != nil && !checksForeignKey(statement.Node, expected)
+	return traced.Scan || expected.Scan && !isRehearsalReliable
+}
+
+// checksForeignKey reports whether an ALTER TABLE checks a foreign key. PostgreSQL uses a query for this check. A new column
+// type causes the check on the referenced table, which PostgreSQL does not rewrite.
+func checksForeignKey(n *pg.Node, expected locking.Lock) bool {
+	return slices.ContainsFunc(sqltree.AlterCommands(n), func(c *pg.AlterTableCmd) bool {
+		switch c.GetSubtype() {
+		case pg.AlterTableType_AT_ValidateConstraint:
+			return true
+		case pg.AlterTableType_AT_AlterColumnType:
+			if !expected.Rewrite {
+				return true
+			}
+		}
+		return c.GetDef().GetConstraint().GetContype() == pg.ConstrType_CONSTR_FOREIGN ||
+			sqltree.FindConstraint(c.GetDef().GetColumnDef(), pg.ConstrType_CONSTR_FOREIGN) != nil
+	})
+}

@@ -1,0 +1,201 @@
+package lint
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	pg "github.com/pganalyze/pg_query_go/v6"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrations/lockwait"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/locking"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/pg/script"
+	"github.com/dbbot/dbbot/ops/pg/sqltree"
+)
+
+// checkWorkWhileLocked reports long work on a table while an earlier lock of the transaction blocks users of the same or another table.
+func checkWorkWhileLocked(s *judgedStatement) {
+	if !s.transaction.isOpen {
+		return
+	}
+	for _, l := range append(slices.Clone(s.locks), tablesScannedByInsert(s.Node, s.schema.Facts)...) {
+		if !s.worksLongOn(l) {
+			continue
+		}
+		access, blockedBy := "reads and writes", s.transaction.readsBlockedBy
+		table := s.findBlockedTable(blockedBy, l, access)
+		if table == "" {
+			access, blockedBy = "writes", s.transaction.writesBlockedBy
+			table = s.findBlockedTable(blockedBy, l, access)
+		}
+		if table != "" && s.markReportedIfNew("lock-held", l.Relation) {
+			f := Finding{Table: l.Relation, SaferSQL: "-- move this statement to a migration of its own"}
+			if s.schema.Tables == nil && WorstUnallowedLevel(s.findings) == Warning {
+				f.Level = Note // without sizes, one warning about the statement is enough
+			}
+			s.addRelevantFinding(f.withMessage("%s reads or writes all of %s while statement %d blocks %s of %s.",
+				s.Tag, schema.DisplayName(l.Relation), blockedBy[table]+1, access, schema.DisplayName(table)))
+		}
+		return
+	}
+}
+
+// worksLongOn reports whether the statement's time depends on the size of the locked table. A lock without a mode comes from
+// tablesScannedByInsert.
+func (j *judgedStatement) worksLongOn(l locking.Lock) bool {
+	if changesQueriedRows(j.Node) {
+		return l.Mode == "" || j.isLongWorkOn(l)
+	}
+	return l.Rewrite || l.Scan
+}
+
+// tablesScannedByInsert returns the tables that INSERT … SELECT reads completely. Nobody waits for the locks on them, so they are not
+// among the statement's locks.
+func tablesScannedByInsert(n *pg.Node, f schema.Facts) (locks []locking.Lock) {
+	query := n.GetInsertStmt().GetSelectStmt().GetSelectStmt()
+	if query.GetWhereClause() != nil || query.GetLimitCount() != nil {
+		return nil
+	}
+	for _, r := range query.GetFromClause() {
+		if r.GetRangeVar() != nil {
+			locks = append(locks, locking.Lock{Relation: f.KeyOfRelation(r.GetRangeVar()), Scan: true})
+		}
+	}
+	return locks
+}
+
+// findBlockedTable returns a table that an earlier statement blocks. It ignores the table on which this statement works if this
+// statement blocks the table anyway.
+func (j *judgedStatement) findBlockedTable(blockedBy map[string]int, work locking.Lock, access string) string {
+	for _, table := range slices.Sorted(maps.Keys(blockedBy)) {
+		blocksItself := slices.ContainsFunc(j.locks, func(l locking.Lock) bool {
+			return l.Relation == table && strings.HasSuffix(l.BlockedAccess(), access)
+		})
+		if table != work.Relation || !blocksItself {
+			return table
+		}
+	}
+	return ""
+}
+
+// changesQueriedRows reports whether a statement's work depends on the number of rows that it finds.
+func changesQueriedRows(n *pg.Node) bool {
+	return n.GetUpdateStmt() != nil || n.GetDeleteStmt() != nil || sqltree.InsertsFromSelect(n.GetInsertStmt())
+}
+
+func checkManyTablesLocked(s *judgedStatement) {
+	if s.file.Script.Mode != script.InTransaction || len(s.transaction.readsBlockedBy) < 2 {
+		return
+	}
+	var tables []string
+	last := 0
+	for key, statement := range s.transaction.readsBlockedBy {
+		tables = append(tables, schema.DisplayName(key))
+		last = max(last, statement)
+	}
+	slices.Sort(tables)
+	f := Finding{Statement: last}
+	s.addRelevantFinding(f.withMessage("One transaction blocks reads and writes of %d tables: %s.",
+		len(tables), truncateText(strings.Join(tables, ", "))))
+}
+
+// maxShortLockTimeout is the longest lock_timeout that still protects the application.
+const maxShortLockTimeout = 10 * time.Second
+
+// checkTimeoutSetInFile finds a long lock_timeout under which a statement blocks a table. A short one is good practice, and
+// so is none for CONCURRENTLY.
+func checkTimeoutSetInFile(s *judgedStatement) {
+	limit, isSet := s.LockTimeout()
+	if !isSet || limit > 0 && limit <= maxShortLockTimeout {
+		return
+	}
+
+	isCreated := map[string]bool{}
+	for _, later := range s.file.Script.Statements[s.index+1:] {
+		if short, isSet := later.LockTimeout(); isSet && short > 0 && short <= maxShortLockTimeout {
+			return
+		}
+		isCreated[s.schema.KeyOfRelation(sqltree.CreatedRelation(later.Node))] = true
+		for _, executed := range later.ExecutedStatements() {
+			for _, l := range locking.Predict(executed, s.schema.Facts) {
+				if l.BlockedAccess() != "" && !isCreated[l.Relation] && s.schema.ExistedBeforePlan(l.Relation) {
+					f := Finding{SaferSQL: "SET lock_timeout = '5s'; -- before that statement"}
+					s.addRelevantFinding(f.withMessage("The file lifts dbbot's lock_timeout, and line %d locks %s.",
+						later.Line, schema.DisplayName(l.Relation)))
+					return
+				}
+			}
+		}
+	}
+}
+
+// checkTransactionInFile accepts BEGIN and COMMIT around the whole file: dbbot would do the same.
+func checkTransactionInFile(s *judgedStatement) {
+	switch s.Node.GetTransactionStmt().GetKind() {
+	case pg.TransactionStmtKind_TRANS_STMT_BEGIN, pg.TransactionStmtKind_TRANS_STMT_START:
+		if !s.file.Script.IsOneTransaction() && s.markReportedIfNew("own-transaction", "") {
+			s.addRelevantFinding(Finding{Message: "The file commits in several steps."})
+		}
+	case pg.TransactionStmtKind_TRANS_STMT_PREPARE:
+		s.addRelevantFinding(Finding{
+			Level: Warning, Message: "The file prepares a transaction.", SaferSQL: "COMMIT; -- instead",
+			Why: "The transaction keeps its locks until somebody commits it.",
+		})
+	case pg.TransactionStmtKind_TRANS_STMT_ROLLBACK:
+		s.addRelevantFinding(Finding{
+			Level:   Severe,
+			Message: "ROLLBACK undoes the file's changes.",
+			Why:     "The migration counts as applied, but has no effect.",
+		})
+	}
+}
+
+const (
+	// minHeldAge is the age from which on a transaction may stay open for long. A younger one may end before somebody approves
+	// the migration.
+	minHeldAge = 30 * time.Second
+	// minNoticedAge is longer than the normal transactions of an application.
+	minNoticedAge = time.Second
+)
+
+func checkBlockingSessions(s *judgedStatement) {
+	for _, l := range s.locks {
+		for _, holder := range s.schema.Tables[l.Relation].Holders {
+			isYoung := holder.TransactionAge < minHeldAge
+			isDbbot := strings.HasPrefix(holder.Application, "dbbot")
+			conflicts := lockwait.MustWait(l.Mode, holder.Modes)
+			if isYoung && isDbbot || !conflicts || !s.markReportedIfNew("held", l.Relation) {
+				continue
+			}
+			f := Finding{Table: l.Relation, Holder: &holder}
+			f = f.withMessage("%s has locked %s for %s.", holder, schema.DisplayName(l.Relation), ops.Duration(holder.TransactionAge))
+			if isYoung {
+				f.Holder = nil
+				f.Why = "It may end before the run begins. Otherwise the run waits for it, for up to ten minutes."
+			}
+			if holder.TransactionAge < minNoticedAge {
+				f.Level = Note
+			}
+			s.addRelevantFinding(f)
+		}
+	}
+}
+
+// checkPendingTriggerEvents finds statements that PostgreSQL refuses because an earlier statement wrote rows with deferred
+// constraints. A rehearsal cannot show this, since it has no rows.
+func checkPendingTriggerEvents(s *judgedStatement) {
+	n := s.Node
+	relation := cmp.Or(n.GetAlterTableStmt().GetRelation(), n.GetIndexStmt().GetRelation(), n.GetClusterStmt().GetRelation())
+	changedTables := append(ops.Map(n.GetTruncateStmt().GetRelations(), s.schema.KeyOfNode), s.schema.KeyOfRelation(relation))
+	for _, key := range slices.Sorted(maps.Keys(s.transaction.pendingChecks)) {
+		if slices.Contains(changedTables, key) || s.Tag == "DROP TABLE" && s.isTableDropped(key) {
+			f := Finding{Table: key, SaferSQL: "SET CONSTRAINTS ALL IMMEDIATE; -- before it"}
+			const message = "PostgreSQL refuses %s: the deferred constraints of %s are not checked yet for the rows of statement %d."
+			s.addRelevantFinding(f.withMessage(message, s.Tag, schema.DisplayName(key), s.transaction.pendingChecks[key]+1))
+		}
+	}
+}

@@ -1,0 +1,242 @@
+package probe
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgerrcode"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/migrations/review/standin"
+	"github.com/dbbot/dbbot/ops/pg/catalog"
+)
+
+// Failure is an error that the migration causes.
+type Failure struct {
+	Role          string
+	Table         string // empty for a function that is no trigger
+	Command       string
+	Function      string // in which the error arose, without its schema; may be empty
+	Code, Message string // of PostgreSQL; empty if a trigger skips the row
+	IsCertain     bool   // it does not depend on the made-up values
+	NeedsRows     bool
+	NeedsLiveUse  bool // it only matters if the application sends such a statement
+}
+
+// probePair is the same statement before and after the migration.
+type probePair struct {
+	subject
+	before, after result // before is zero if the caller could not send the statement
+}
+
+func (r result) hasWorked() bool { return r.Command != "" && r.Code == "" }
+
+// ListNewFailures returns those that statements have met, and then those of planned bodies.
+func (e *Examination) ListNewFailures(before *Examination) []Failure {
+	var met, planned []Failure
+	for _, s := range e.subjects {
+		for _, r := range e.results[s] {
+			if s.isBody {
+				planned = append(planned, e.judgeBody(before, s, r)...)
+			} else if !before.hasSkipped(s) {
+				met = append(met, e.judgeStatement(before, probePair{s, before.findResult(s, r), r})...)
+			}
+		}
+	}
+	return append(met, planned...)
+}
+
+func (e *Examination) hasSkipped(s subject) bool {
+	return e.results[s] == nil && slices.Contains(e.subjects, s)
+}
+
+// findResult returns the result of the same statement as in other.
+func (e *Examination) findResult(s subject, other result) result {
+	r, _ := ops.Find(e.results[s], func(r result) bool { return r.Command == other.Command && r.Variant == other.Variant })
+	return r
+}
+
+func (c *Catalogue) findFunction(signature string) catalog.Function {
+	f, _ := ops.Find(c.Functions, func(f catalog.Function) bool { return f.Signature == signature })
+	return f
+}
+
+func (e *Examination) judgeBody(before *Examination, s subject, r result) []Failure {
+	f := e.findFunction(s.signature)
+	if slices.Contains(before.results[s], r) || !e.isBodyFault(f, r) {
+		return nil
+	}
+	return []Failure{{Table: s.table, Command: CommandPlan, Function: f.Name, Code: r.Code, Message: r.Message, IsCertain: true}}
+}
+
+// judgeStatement returns at most one failure.
+func (e *Examination) judgeStatement(before *Examination, p probePair) []Failure {
+	r := p.after
+	f := Failure{
+		Role: p.Role, Table: p.table, Command: r.Command, Function: r.findFunctionName(), Code: r.Code, Message: r.Message,
+		NeedsRows: !r.FailsInPlan, NeedsLiveUse: p.table == UsersTable && r.Command == "DELETE",
+	}
+	hadSameError := slices.ContainsFunc(before.results[p.subject], func(old result) bool {
+		return old.Message == r.Message && (old.Command == r.Command || p.before.Command == "")
+	})
+
+	isReported := false
+	switch {
+	case r.Variant == "returning":
+		worksOtherwise := e.findResult(p.subject, result{Command: "INSERT"}).reachesRow()
+		isReported = worksOtherwise && before.couldReturnRow(p) && r.Code == pgerrcode.InsufficientPrivilege && !r.FailsInPlan
+		f.Command, f.NeedsLiveUse = CommandReturning, true
+	case r.Code == "":
+		isReported = e.isRowSkipped(before, p)
+	case e.isDeleteBlocked(p):
+		isReported, f.NeedsLiveUse = true, true
+	case hadSameError, r.isRaised(), r.Command == CommandCall && e.mayDependOnArguments(r):
+	case e.isFault(r):
+		isReported, f.IsCertain = true, true
+	case r.Code == pgerrcode.InsufficientPrivilege:
+		isReported, f.IsCertain = e.lacksNeededRight(before, p), r.FailsInPlan || r.Command == "SELECT"
+		f.NeedsLiveUse = f.NeedsLiveUse || r.Command == CommandCall && !strings.Contains(e.findFunction(p.signature).Definition, "auth.uid()")
+	case p.IsStranger && !p.before.hasWorked(): // a policy may refuse the row after its trigger
+	case f.Function != "":
+		isReported = e.failsWithAnyValues(p)
+	case p.before.hasWorked():
+		isReported = r.Command == "INSERT" && r.ChecksOnlyDefaults
+		f.NeedsLiveUse = true
+	}
+
+	if !isReported {
+		return nil
+	}
+	return []Failure{f}
+}
+
+// couldReturnRow is also true for a table without row security, where the probes ask for no row.
+func (e *Examination) couldReturnRow(p probePair) bool {
+	return p.before.reachesRow() || p.before.Command == "" && e.findRelation(p.table).OID != 0
+}
+
+// isFault reports whether an error depends neither on values nor on the caller's rights.
+func (c *Catalogue) isFault(r result) bool {
+	switch r.Code {
+	case pgerrcode.InsufficientPrivilege, pgerrcode.UndefinedParameter, pgerrcode.DuplicateTable, pgerrcode.DuplicateObject,
+		pgerrcode.DuplicateSchema, pgerrcode.DuplicateColumn, pgerrcode.DuplicateFunction:
+		return false
+	case pgerrcode.UndefinedObject: // otherwise it may be a setting
+		return strings.HasPrefix(r.Message, "type ") || strings.HasPrefix(r.Message, "constraint ")
+	case pgerrcode.UndefinedTable:
+		return !c.isCreatedByFunction(r.Message)
+	case pgerrcode.InvalidSchemaName, pgerrcode.StatementTooComplex, pgerrcode.FeatureNotSupported, pgerrcode.FunctionExecutedNoReturnStatement:
+		return true
+	}
+	return strings.HasPrefix(r.Code, "42")
+}
+
+var (
+	// functionFrame matches a function in the context of an error. The innermost one comes first.
+	functionFrame    = lazyregexp.New(`(?m)^(?:compilation of )?(?:PL/pgSQL|SQL) function (?:(?:\w+|"[^"]+")\.)?"?([^"(]+)`)
+	raiseFrame       = lazyregexp.New(`^.* (RAISE|ASSERT)\n`)
+	dynamicSQL       = lazyregexp.New(`(?i)\bexecute\b`)
+	insertByPosition = lazyregexp.New(`(?i)\binsert\s+into\s+[^\s(]+\s+(values|select)\b`)
+	readOfTable      = lazyregexp.New(`(?is)\bselect\b[^;]*\bfrom\b`)
+)
+
+func (r result) findFunctionName() string { return FindFunctionName(r.Context) }
+
+// FindFunctionName returns "" if the error arose outside the application's functions.
+func FindFunctionName(errorContext string) string {
+	found := functionFrame.FindStringSubmatch(errorContext)
+	if found == nil || strings.HasPrefix(found[1], "dbbot_") {
+		return ""
+	}
+	return found[1]
+}
+
+// isRaised reports whether a function refuses on purpose. It can choose any code for that.
+func (r result) isRaised() bool { return raiseFrame.MatchString(r.Context) }
+
+// mayDependOnArguments reports whether a call may have failed because it is not one that an application would make.
+func (e *Examination) mayDependOnArguments(r result) bool {
+	name := r.findFunctionName()
+	return name == "" || r.Code == pgerrcode.FunctionExecutedNoReturnStatement ||
+		strings.Contains(r.Message, "0000000") || dynamicSQL.MatchString(e.findSource(name))
+}
+
+// lacksNeededRight is true if the caller may send the statement, but may not do what its policies and functions then do.
+func (e *Examination) lacksNeededRight(before *Examination, p probePair) bool {
+	switch {
+	case p.after.findFunctionName() == "" && !p.after.FailsInPlan: // a policy refuses the row
+		return false
+	case p.after.Command == CommandCall:
+		return !p.IsStranger && p.Role != e.options.OwnerRole
+	case p.before.Command != "":
+		return p.before.Code != pgerrcode.InsufficientPrivilege || !p.before.FailsInPlan && p.after.FailsInPlan
+	case p.IsStranger && !p.after.FailsInPlan:
+		return false
+	}
+
+	// Default privileges give a new table to roles that are not meant to use it, such as anon.
+	return !slices.ContainsFunc(e.subjects, func(other subject) bool {
+		if other.table != p.table || other.Role == p.Role || other.Role == before.options.OwnerRole || other.Role == "anon" {
+			return false
+		}
+		r := e.findResult(other, p.after)
+		return r.Command != "" && r.Message != p.after.Message
+	})
+}
+
+// failsWithAnyValues judges an error inside a function. It is false if made-up values or the missing rows of another table
+// can explain the error.
+func (e *Examination) failsWithAnyValues(p probePair) bool {
+	r, source := p.after, e.findSource(p.after.findFunctionName())
+	isTrigger := r.Command != CommandCall && r.Variant != "replacement"
+
+	switch r.Code {
+	case pgerrcode.NotNullViolation:
+		isOmitted := !HasWord(source, r.Column) && !insertByPosition.MatchString(source)
+		mayBeLookedUp := readOfTable.MatchString(source) && !(p.table == UsersTable && r.IsFreeText)
+		return isOmitted || isTrigger && !mayBeLookedUp && !standin.WaitsForResponse(source)
+	case pgerrcode.ForeignKeyViolation: // the trigger refers to its own row, too early or too late
+		return isTrigger && r.ReferencedOID == e.findRelation(p.table).OID
+	case pgerrcode.CheckViolation:
+		return isTrigger && r.ChecksList
+	case pgerrcode.UniqueViolation: // only a new user has no rows yet
+		return isTrigger && p.table == UsersTable && r.Command == "INSERT"
+	case pgerrcode.UndefinedObject: // a setting
+		return isTrigger && p.before.hasWorked()
+	}
+	return false
+}
+
+// isRowSkipped finds a trigger that begins to return NULL. An UPDATE without a change may be skipped on purpose.
+func (e *Examination) isRowSkipped(before *Examination, p probePair) bool {
+	isWrite := p.after.Command == "INSERT" || p.after.Command == "DELETE" || p.after.Variant == "changes"
+	hasNoPolicy := p.Role == e.options.OwnerRole || p.Role == authRole
+	if !isWrite || !hasNoPolicy || p.after.RowCount > 0 || p.before.hasWorked() && p.before.RowCount == 0 {
+		return false
+	}
+	return before.hasRow(p.table) && e.hasRow(p.table) && e.findResult(p.subject, result{Command: "SELECT"}).RowCount > 0
+}
+
+// ListUntried returns the tables and functions that have reached a limit or could not be parsed, if the migration is
+// the reason or can affect them.
+func (e *Examination) ListUntried(before *Examination, changedTables []string) (names []string) {
+	for _, s := range e.subjects {
+		hasUnjudgedFault := !s.isBody && slices.ContainsFunc(e.results[s], e.isFault) && before.hasSkipped(s)
+		wasTried := e.results[s] != nil && !hasUnjudgedFault
+		if wasTried || slices.Contains(e.UntriedRoles, s.Role) {
+			continue
+		}
+
+		f := e.findFunction(s.signature)
+		mayBeAffected := slices.ContainsFunc(changedTables, func(name string) bool { return HasWord(s.table+" "+f.Definition, name) })
+		if !s.isBody && e.isAffected(cmp.Or(f.Name, e.findRelation(s.table).Name)) {
+			mayBeAffected = true
+		}
+		if mayBeAffected || !before.hasSkipped(s) || before.findFunction(s.signature).Definition != f.Definition {
+			names = append(names, cmp.Or(f.Name, strings.TrimPrefix(s.table, "public.")))
+		}
+	}
+	return ops.SortedUnique(names)
+}

@@ -1,0 +1,237 @@
+package probe
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	pg "github.com/pganalyze/pg_query_go/v6"
+
+	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/pg/catalog"
+	"github.com/dbbot/dbbot/ops/pg/script"
+	"github.com/dbbot/dbbot/ops/pg/sqltree"
+)
+
+var (
+	// namingCommand matches the tags of statements that name all objects that they change.
+	namingCommand = lazyregexp.New(`^((CREATE|ALTER|DROP|REFRESH) ` +
+		`(TABLE|INDEX|VIEW|MATERIALIZED VIEW|SEQUENCE|TYPE|DOMAIN|FUNCTION|PROCEDURE|TRIGGER|POLICY|STATISTICS)|` +
+		`CREATE SCHEMA|CREATE TABLE AS|(TRUNCATE|LOCK)( TABLE)?|ANALYZE|VACUUM|REINDEX|NOTIFY|` +
+		`GRANT|REVOKE|SELECT|INSERT|UPDATE|DELETE|MERGE|COMMENT|SET|RESET|BEGIN|START TRANSACTION|COMMIT)$`)
+	word = lazyregexp.New(`[\pL\d_]+`)
+)
+
+// scope has the existing objects that a migration cannot reach, by the first word of their names. Its zero value omits
+// nothing.
+type scope struct {
+	omitted     map[string]bool // the probes do not try these
+	unconnected map[string]bool // at most dynamic SQL connects these with the migration
+	unread      map[string]bool // omitted, and no trigger or other code of a table can read them
+	affected    []string        // the migration changes these, or something that they use
+}
+
+// nameGraph says which objects name which others.
+type nameGraph struct {
+	users    map[string][]string
+	needs    map[string][]string // has every object; a table also needs those to which it refers
+	children map[string][]string // the tables that refer to a table
+	tables   []string
+	dynamic  []string // these may use anything
+}
+
+// migrationNames has the words of a migration.
+type migrationNames struct {
+	mentioned []string
+	changed   []string // these may name a changed object
+	functions []string // changed ones, which may belong to an extension or to the provider
+	cascading []string // tables in which a foreign key may now delete or change rows
+}
+
+// LimitToAffected omits the objects that no chain of names connects with the statements. PostgreSQL does not record
+// what a function's body uses, so each word counts as a use. If the statements may change anything, nothing is omitted.
+func (c *Catalogue) LimitToAffected(statements []script.Statement) {
+	names, isComplete := listNames(statements)
+	if !isComplete {
+		return
+	}
+
+	graph := c.buildNameGraph(names.functions)
+	affected := listReachable(names.changed, graph.users)
+	connected := slices.Concat(affected, names.mentioned, listReachable(names.cascading, graph.children))
+	tried := slices.Concat(connected, listReachable(graph.dynamic, graph.users))
+	c.scope = scope{
+		omitted:     graph.findUnneeded(tried),
+		unconnected: graph.findUnneeded(connected),
+		affected:    affected,
+	}
+
+	unused := graph.findUnneeded(slices.Concat(connected, graph.tables))
+	mayRunDynamicSQL := slices.ContainsFunc(graph.dynamic, func(name string) bool { return !unused[name] })
+	if !mayRunDynamicSQL {
+		c.scope.unread = graph.findUnneeded(slices.Concat(tried, graph.tables))
+	}
+}
+
+// IsUnread reports whether the migration and the probes can do without the rows of a view.
+func (c *Catalogue) IsUnread(name string) bool { return c.scope.unread[findFirstWord(name)] }
+
+func (c *Catalogue) isOmitted(name string) bool { return c.scope.omitted[findFirstWord(name)] }
+
+func (c *Catalogue) isAffected(name string) bool {
+	return slices.Contains(c.scope.affected, findFirstWord(name))
+}
+
+// isWorthCalling counts dynamic SQL only for a function that returns rows. The errors of such SQL may come from the
+// made-up arguments, so they are never reported.
+func (c *Catalogue) isWorthCalling(f catalog.Function) bool {
+	if f.IsTrigger || c.isOmitted(f.Name) {
+		return false
+	}
+	return f.ReturnsRows || !c.scope.unconnected[findFirstWord(f.Name)]
+}
+
+// listRestrictedNames returns the functions that not every role may call, and the objects that may use them. It ignores
+// the functions of triggers, which fire without that right.
+func (c *Catalogue) listRestrictedNames() []string {
+	var names []string
+	for _, f := range c.Functions {
+		if !f.IsTrigger && !slices.Contains(f.Grants, catalog.Grant{Right: "EXECUTE"}) {
+			names = append(names, findFirstWord(f.Name))
+		}
+	}
+	return listReachable(names, c.buildNameGraph(nil).users)
+}
+
+func (c *Catalogue) buildNameGraph(otherObjects []string) nameGraph {
+	graph := nameGraph{users: map[string][]string{}, needs: map[string][]string{}, children: map[string][]string{}}
+	for _, name := range otherObjects {
+		graph.needs[name] = nil
+	}
+	for name := range c.Code {
+		graph.needs[findFirstWord(name)] = nil
+	}
+
+	for name, code := range c.Code {
+		user := findFirstWord(name)
+		if user == "" || dynamicSQL.MatchString(code) {
+			graph.dynamic = append(graph.dynamic, user)
+		}
+		for _, used := range listWords(code) {
+			if _, isObject := graph.needs[used]; isObject {
+				graph.users[used] = append(graph.users[used], user)
+				graph.needs[user] = append(graph.needs[user], used)
+			}
+		}
+	}
+
+	for _, r := range c.Relations {
+		name := findFirstWord(r.Name)
+		if r.IsTable() {
+			graph.tables = append(graph.tables, name)
+		}
+		for _, key := range r.ListConstraints(catalog.ForeignKey) {
+			for _, parent := range listWords(c.sqlNames[key.ReferencedOID]) {
+				graph.needs[name] = append(graph.needs[name], parent)
+				graph.children[parent] = append(graph.children[parent], name)
+			}
+		}
+	}
+	return graph
+}
+
+// findUnneeded returns all objects except the given ones and what these need.
+func (n nameGraph) findUnneeded(names []string) map[string]bool {
+	unneeded := map[string]bool{}
+	for name := range n.needs {
+		unneeded[name] = true
+	}
+	for _, name := range listReachable(names, n.needs) {
+		delete(unneeded, name)
+	}
+	return unneeded
+}
+
+// listNames returns false if the statements may change objects that they do not name.
+func listNames(statements []script.Statement) (names migrationNames, isComplete bool) {
+	for _, outer := range statements {
+		for _, s := range outer.ExecutedStatements() {
+			grant := s.Node.GetGrantStmt()
+			changesSchema := grant.GetTargtype() == pg.GrantTargetType_ACL_TARGET_ALL_IN_SCHEMA ||
+				grant.GetObjtype() == pg.ObjectType_OBJECT_SCHEMA
+			if changesSchema || !namingCommand.MatchString(s.Tag) || schema.RunsUnknownCode(s) {
+				return migrationNames{}, false
+			}
+
+			names.addStatement(s)
+		}
+	}
+	return names, len(statements) > 0
+}
+
+// collectNames is like listNames, but accepts all statements.
+func collectNames(statements []script.Statement) (names migrationNames) {
+	for _, outer := range statements {
+		for _, s := range outer.ExecutedStatements() {
+			names.addStatement(s)
+		}
+	}
+	return names
+}
+
+// ListChangedFunctions returns the first word of each name, in lower case.
+func ListChangedFunctions(statements []script.Statement) []string {
+	return collectNames(statements).functions
+}
+
+// addStatement knows that a new trigger or policy changes only its table, and a new function only itself.
+func (m *migrationNames) addStatement(s script.Statement) {
+	words := listWords(sqltree.RemoveComments(s.Text))
+	functions := listFunctionNames(s.Node)
+	m.mentioned = append(m.mentioned, words...)
+	m.functions = append(m.functions, functions...)
+
+	table := cmp.Or(s.Node.GetCreateTrigStmt().GetRelation(), s.Node.GetCreatePolicyStmt().GetTable())
+	switch {
+	case table != nil:
+		m.changed = append(m.changed, listWords(table.GetRelname())...)
+	case s.Node.GetCreateFunctionStmt() != nil:
+		m.changed = append(m.changed, functions...)
+	default:
+		m.changed = append(m.changed, words...)
+	}
+
+	if altered := s.Node.GetAlterTableStmt(); altered != nil && slices.Contains(words, "cascade") {
+		m.cascading = append(m.cascading, findFirstWord(altered.GetRelation().GetRelname()))
+	}
+}
+
+func listFunctionNames(statement *pg.Node) (names []string) {
+	addName := func(parts []*pg.Node) {
+		if len(parts) > 0 {
+			names = append(names, findFirstWord(parts[len(parts)-1].GetString_().GetSval()))
+		}
+	}
+
+	addName(statement.GetCreateFunctionStmt().GetFuncname())
+	addName(statement.GetAlterFunctionStmt().GetFunc().GetObjname())
+	sqltree.Walk(statement, func(n *pg.Node) { addName(n.GetObjectWithArgs().GetObjname()) })
+	return names
+}
+
+// listReachable includes the names at which it starts.
+func listReachable(queue []string, edges map[string][]string) (reached []string) {
+	isReached := map[string]bool{}
+	for ; len(queue) > 0; queue = queue[1:] {
+		if name := queue[0]; !isReached[name] {
+			isReached[name] = true
+			reached, queue = append(reached, name), append(queue, edges[name]...)
+		}
+	}
+	return reached
+}
+
+func listWords(text string) []string { return word.FindAllString(strings.ToLower(text), -1) }
+
+func findFirstWord(name string) string { return word.FindString(strings.ToLower(name)) }

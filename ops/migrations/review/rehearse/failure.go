@@ -1,0 +1,105 @@
+package rehearse
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/jackc/pgerrcode"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint"
+)
+
+// newFailure describes a statement that the server refused. The index is -1 for a file as a whole, and the number of
+// statements if the COMMIT failed.
+func newFailure(stepIndex, statementIndex int, s lint.ParsedStep, err error) Failure {
+	f := Failure{Step: stepIndex, Statement: statementIndex}
+	pgErr, _ := errors.AsType[*pgconn.PgError](err)
+	if pgErr == nil {
+		return f
+	}
+	f.serverError = pgErr
+	f.Code, f.columnName, f.insideFunction = pgErr.Code, pgErr.ColumnName, pgErr.Where != ""
+	f.Message, f.Hint = apply.RedactServerError(pgErr, string(s.Step.File().SQL))
+	if statementIndex >= 0 && statementIndex < len(s.Script.Statements) {
+		f.Line, f.Column = s.Script.Statements[statementIndex].LineAndColumn(int(pgErr.Position))
+		f.isOfWrite = mayWriteRows(s.Script.Statements[statementIndex])
+	}
+	f.neededTables = listNeededTables(pgErr, s.Script.Statements[max(statementIndex, 0):])
+	return f
+}
+
+// failureConditions says how similar the scratch database was to the real one when a statement failed.
+type failureConditions struct {
+	sameVersion        bool // the servers have the same major version
+	hasRows            bool
+	sameSchema         bool // the schemas are equal, except for missing extensions
+	earlierFileRefused bool // an earlier file was not rehearsed
+	missing            missingObjects
+	mayFireTrigger     bool // the files name a table with triggers
+	isAtOwnMemoryLimit bool // the real server gives the statement enough memory
+	hasRealRights      bool // the files ran as the real role, and all objects have their owners and privileges
+}
+
+// judgeCertainty sets Certain if the real database would refuse the statement too, and Doubt if it might not. An empty
+// database or another server may have reasons of its own to refuse, so only errors that follow from the schema alone
+// are certain.
+func (f *Failure) judgeCertainty(conditions failureConditions) {
+	f.Doubt = f.reasonRealDatabaseMayAccept(conditions)
+	f.Certain = f.Doubt == ""
+}
+
+// reasonRealDatabaseMayAccept returns a sentence that says why the real database might accept the statement, or "".
+func (f *Failure) reasonRealDatabaseMayAccept(conditions failureConditions) string {
+	mayLackExtension := len(conditions.missing.listUsedExtensions()) > 0 && slices.Contains(extensionErrorCodes, f.Code)
+	exceedsLimitWithoutRows := f.Code == pgerrcode.ProgramLimitExceeded && !conditions.hasRows
+	switch {
+	case !slices.Contains(schemaErrorCodes, f.Code) && !exceedsLimitWithoutRows:
+		if conditions.hasRows {
+			return "The scratch database has other rows than the real one."
+		}
+		return "The scratch database has no rows, and the statement may need some."
+	case f.insideFunction:
+		return "The error came from a function or a DO block, which may depend on rows."
+	case len(conditions.missing.others) > 0, mayLackExtension:
+		return "The scratch database lacks some objects of the real one."
+	case conditions.earlierFileRefused:
+		return "An earlier file was not rehearsed."
+	case !conditions.sameVersion:
+		return "The rehearsal server has another version."
+	case !conditions.sameSchema:
+		return "The schema of the scratch database differs slightly."
+	}
+	return ""
+}
+
+// schemaErrorCodes are the SQLSTATEs (PostgreSQL, appendix A) that no row could prevent: errors of syntax, and names
+// and types that do not fit the schema.
+var schemaErrorCodes = []string{
+	pgerrcode.SyntaxError, pgerrcode.InvalidName, pgerrcode.NameTooLong, pgerrcode.ReservedName,
+	// An object does not exist:
+	pgerrcode.InvalidSchemaName, pgerrcode.UndefinedColumn, pgerrcode.UndefinedTable, pgerrcode.UndefinedFunction,
+	pgerrcode.UndefinedParameter, pgerrcode.UndefinedObject,
+	// An object exists already:
+	pgerrcode.DuplicateColumn, pgerrcode.DuplicateTable, pgerrcode.DuplicateSchema, pgerrcode.DuplicateFunction, pgerrcode.DuplicateObject,
+	pgerrcode.DuplicateAlias, pgerrcode.DuplicateCursor, pgerrcode.DuplicateDatabase, pgerrcode.DuplicatePreparedStatement,
+	pgerrcode.AmbiguousColumn, pgerrcode.AmbiguousFunction, pgerrcode.AmbiguousParameter, pgerrcode.AmbiguousAlias,
+	// Types and definitions do not fit:
+	pgerrcode.DatatypeMismatch, pgerrcode.CannotCoerce, pgerrcode.IndeterminateDatatype, pgerrcode.CollationMismatch, pgerrcode.IndeterminateCollation,
+	pgerrcode.InvalidColumnDefinition, pgerrcode.InvalidColumnReference, pgerrcode.InvalidFunctionDefinition, pgerrcode.InvalidTableDefinition,
+	pgerrcode.InvalidObjectDefinition, pgerrcode.InvalidRecursion, pgerrcode.WindowingError, pgerrcode.InvalidForeignKey, pgerrcode.GroupingError,
+	pgerrcode.GeneratedAlways, pgerrcode.WrongObjectType, pgerrcode.InvalidCursorDefinition, pgerrcode.InvalidDatabaseDefinition,
+	pgerrcode.InvalidPreparedStatementDefinition, pgerrcode.InvalidSchemaDefinition,
+	pgerrcode.DependentObjectsStillExist, // other objects depend on it
+	pgerrcode.FeatureNotSupported,        // for example, a view uses the column
+	pgerrcode.UnsafeNewEnumValueUsage,    // uses an enum value in the transaction that adds it
+	pgerrcode.ActiveSQLTransaction,       // cannot run in a transaction
+	pgerrcode.InsufficientPrivilege,
+}
+
+// extensionErrorCodes may be caused by a missing extension.
+var extensionErrorCodes = []string{
+	pgerrcode.UndefinedFunction, pgerrcode.UndefinedTable, pgerrcode.UndefinedObject, pgerrcode.UndefinedColumn,
+	pgerrcode.AmbiguousFunction, pgerrcode.CannotCoerce,
+}

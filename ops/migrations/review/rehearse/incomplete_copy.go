@@ -1,0 +1,224 @@
+package rehearse
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgerrcode"
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	pg "github.com/pganalyze/pg_query_go/v6"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrations/review/standin"
+	"github.com/dbbot/dbbot/ops/migrations/snapshot"
+	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/pg/script"
+	"github.com/dbbot/dbbot/ops/pg/sqltree"
+)
+
+// A result that may come from a difference between the copy and the real database says nothing about the migration. The
+// trace then says that the migration was not tried.
+
+// namesSQL lists the names by which an error can refer to an object. Foreign tables and views are also listed in
+// quotation marks, because a column or a table of another schema often has the same name.
+const namesSQL = `SELECT rolname::text FROM pg_roles UNION SELECT nspname FROM pg_namespace UNION SELECT relname FROM pg_class
+	UNION SELECT proname FROM pg_proc UNION SELECT typname FROM pg_type UNION SELECT opcname FROM pg_opclass
+	UNION SELECT amname FROM pg_am UNION SELECT collname FROM pg_collation UNION SELECT extname FROM pg_extension
+	UNION SELECT polname FROM pg_policy UNION SELECT tgname FROM pg_trigger WHERE NOT tgisinternal
+	UNION SELECT pubname FROM pg_publication UNION SELECT spcname FROM pg_tablespace UNION SELECT conname FROM pg_constraint
+	UNION SELECT '"' || prefix || relname || '"'
+		FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace, unnest(ARRAY['', nspname || '.']) prefix
+		WHERE relkind IN ('f', 'v', 'm') AND nspname !~ '^(pg_|information_schema$)'
+	UNION SELECT name FROM pg_db_role_setting, unnest(setconfig) setting, split_part(setting, '=', 1) name
+		WHERE name LIKE '%.%' AND setdatabase = (SELECT oid FROM pg_database WHERE datname = current_database())
+	UNION SELECT attname FROM pg_attribute WHERE attrelid >= 16384 AND attnum > 0
+		AND attrelid NOT IN (SELECT objid FROM pg_depend WHERE classid = 'pg_class'::regclass AND deptype = 'e')`
+
+// rolesWithPrivilegesSQL lists the roles that have a privilege or a policy in the database.
+const rolesWithPrivilegesSQL = `SELECT rolname::text FROM pg_roles WHERE rolname <> current_user AND NOT rolsuper AND NOT rolbypassrls
+	AND oid IN (SELECT refobjid FROM pg_shdepend WHERE deptype IN ('a', 'r') AND dbid = (SELECT oid FROM pg_database WHERE datname = current_database()))`
+
+// findMissingNames records the names, roles and objects that the real database has and the copy lacks.
+func (r *rehearsalRun) findMissingNames(
+	ctx context.Context, copied snapshot.Schema, copiedNames, copiedRoles []string,
+) error {
+	var names, roles []string
+	var batch pgx.Batch
+	queueStrings(&batch, &names, namesSQL)
+	queueStrings(&batch, &roles, rolesWithPrivilegesSQL)
+	r.queueGaps(&batch, copied)
+	err := r.real.SendBatch(ctx, &batch).Close()
+
+	removeQuotes := func(name string) string { return strings.Trim(name, `"`) }
+	r.missing.names = ops.Map(subtractNames(names, copiedNames), removeQuotes)
+	r.missing.names = append(r.missing.names, standin.ListOmittedObjects()...)
+	r.missing.roles = subtractNames(roles, copiedRoles)
+	return err
+}
+
+func subtractNames(names, others []string) []string {
+	slices.Sort(others)
+	return slices.DeleteFunc(names, func(name string) bool { _, found := slices.BinarySearch(others, name); return found })
+}
+
+func queueStrings(batch *pgx.Batch, values *[]string, sql string, args ...any) {
+	batch.Queue(sql, args...).Query(connect.CollectInto(values, pgx.RowTo[string]))
+}
+
+func readStrings(ctx context.Context, conn *pgx.Conn, sql string, args ...any) ([]string, error) {
+	rows, _ := conn.Query(ctx, sql, args...) // CollectRows has the error
+	return pgx.CollectRows(rows, pgx.RowTo[string])
+}
+
+// undefinedErrorCodes mean that an object does not exist.
+var undefinedErrorCodes = []string{
+	pgerrcode.UndefinedObject, pgerrcode.UndefinedTable, pgerrcode.UndefinedFunction, pgerrcode.UndefinedColumn,
+	pgerrcode.InvalidSchemaName,
+}
+
+// findCauseInCopy returns a sentence if the failure probably comes from something that the copy lacks, otherwise "".
+func (f *Failure) findCauseInCopy(conditions failureConditions) string {
+	isUndefined := slices.Contains(undefinedErrorCodes, f.Code)
+	missingName := slices.IndexFunc(conditions.missing.names, f.mentions)
+	gap, hasGap := f.findGapInWrite(conditions.missing.gaps)
+
+	switch {
+	case conditions.isAtOwnMemoryLimit:
+		return "The copy has less maintenance_work_mem than the real database."
+	case f.absentData != "":
+		return "The copy lacks " + f.absentData + ", which the file may need."
+	case isUndefined && !f.isOfWrite && standin.DependsOnVersion(f.Message):
+		return "The copy has a stand-in for an extension, whose version may differ."
+	case hasGap:
+		return "The copy lacks " + gap.Describe() + "."
+	case len(conditions.missing.neededTables) > 0:
+		return "The copy has no rows, and the file needs those of " + ops.PrintableName(conditions.missing.neededTables[0]) + "."
+	case isUndefined && missingName >= 0:
+		return "The copy lacks " + ops.PrintableName(conditions.missing.names[missingName]) + ", which the real database has."
+	case isUndefined && conditions.earlierFileRefused:
+		return "An earlier file was not rehearsed, and may create what this one needs."
+	case f.Code == pgerrcode.InsufficientPrivilege && !conditions.hasRealRights:
+		return "dbbot's role has other rights in the copy than in the real database."
+	case len(conditions.missing.emptyTables) > 0 && canBeCausedByRows(f.Code) && (f.insideFunction || conditions.mayFireTrigger):
+		return "The database is too large to copy all tables, and a trigger or function may need the others."
+	}
+	return ""
+}
+
+// lastQuotedName matches the table at the end of the detail: Key (role)=(7) is not present in table "roles".
+var lastQuotedName = lazyregexp.New(`"([^"]+)"\.$`)
+
+// listNeededTables returns the table to which a violated foreign key refers, or those in which the first statement may have
+// missed a row: it has selected a NULL, or its code has raised an error.
+func listNeededTables(failure *pgconn.PgError, statements []script.Statement) (names []string) {
+	if found := lastQuotedName.FindStringSubmatch(failure.Detail); found != nil && failure.Code == pgerrcode.ForeignKeyViolation {
+		return found[1:]
+	}
+
+	if len(statements) == 0 || failure.Code != pgerrcode.NotNullViolation && !pgerrcode.IsPLpgSQLError(failure.Code) {
+		return nil
+	}
+
+	sqltree.Walk(statements[0].Node, func(n *pg.Node) { // a target is no node of its own
+		if source := n.GetRangeVar(); source != nil {
+			names = append(names, source.GetRelname())
+		}
+	})
+	if statements[0].Node.GetDoStmt() != nil {
+		for _, source := range readTable.FindAllStringSubmatch(removeCommentsFromBody(statements[0]), -1) {
+			names = append(names, source[1]+strings.ToLower(source[2]))
+		}
+	}
+	return names
+}
+
+// readTable matches a table that a query of a DO block reads or updates, with or without quotation marks.
+var readTable = lazyregexp.New(`(?i)\b(?:from|join|update)\s+(?:(?:"[^"]+"|\w+)\.)?(?:"([^"]+)"|(\w+))`)
+
+// filledTablesSQL lists the names in $1 whose tables may have rows, in every schema.
+const filledTablesSQL = `SELECT relname::text FROM pg_class WHERE relname = ANY ($1) AND relkind IN ('r', 'p')
+	GROUP BY 1 HAVING bool_and(relkind = 'p' OR pg_relation_size(oid) > 0) ORDER BY 1`
+
+// findNeededTables records the tables whose rows a failed statement missed in an empty copy.
+func (r *rehearsalRun) findNeededTables(ctx context.Context) {
+	trace := r.trace
+	if trace.Failure == nil || trace.HasRows || len(trace.Failure.neededTables) == 0 {
+		return
+	}
+
+	names := ops.Filter(trace.Failure.neededTables, func(name string) bool { return !createsTable(r.steps, name) })
+	_ = r.real.QueryRow(ctx, "SELECT ARRAY("+filledTablesSQL+")", names).Scan(&r.missing.neededTables) // without them, the failure counts
+}
+
+// unknownSetting matches the message of a temporary server, which is always in English.
+var unknownSetting = lazyregexp.New(`^unrecognized configuration parameter "([\w.$]+)"$`)
+
+// findMissingSetting records a setting that a failed statement needed, if the real server or role has it.
+func (r *rehearsalRun) findMissingSetting(ctx context.Context) {
+	if r.trace.Failure == nil || r.trace.Failure.serverError == nil || !r.scratchServer.isTemporary {
+		return
+	}
+	found := unknownSetting.FindStringSubmatch(r.trace.Failure.serverError.Message)
+	if found == nil {
+		return
+	}
+
+	var exists bool
+	err := r.real.QueryRow(ctx, "SELECT /* dbbot */ current_setting($1, true) IS NOT NULL", found[1]).Scan(&exists)
+	if exists || err != nil {
+		r.missing.names = append(r.missing.names, found[1])
+	}
+}
+
+// privilegeCheckRoutines are the functions of PostgreSQL that refuse something only by privileges and policies.
+var privilegeCheckRoutines = []string{"aclcheck_error", "aclcheck_error_col", "ExecWithCheckOptions"}
+
+// mayLackPowerFor reports whether a temporary server may have refused a statement only because no role there may create
+// roles, and no provider grants more.
+func (r *rehearsalRun) mayLackPowerFor(f *Failure) bool {
+	isOfPrivileges := f.serverError != nil && slices.Contains(privilegeCheckRoutines, f.serverError.Routine)
+	return r.scratchServer.isTemporary && r.real.hasOtherPowers && !isOfPrivileges
+}
+
+func createsTable(steps []lint.ParsedStep, name string) bool {
+	creates := func(s script.Statement) bool { return sqltree.CreatedRelation(s.Node).GetRelname() == name }
+	return slices.ContainsFunc(steps, func(step lint.ParsedStep) bool { return slices.ContainsFunc(step.Script.Statements, creates) })
+}
+
+// mentions reports whether PostgreSQL's message has the name in quotation marks, after a schema, or as a function.
+func (f *Failure) mentions(name string) bool {
+	for _, before := range []string{`"`, ".", " ", "»", "« "} {
+		for _, after := range []string{`"`, "(", ".", "«", " »"} {
+			if strings.Contains(f.Message, before+name+after) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// tablesWithTriggersSQL lists the names of the tables that have triggers of the application.
+const tablesWithTriggersSQL = `SELECT relname::text FROM pg_class WHERE oid IN (SELECT tgrelid FROM pg_trigger WHERE NOT tgisinternal)`
+
+// mayFireTrigger reports whether the files name one of these tables.
+func mayFireTrigger(steps []lint.ParsedStep, tablesWithTriggers []string) bool {
+	return slices.ContainsFunc(lint.MentionedNames(steps), func(n schema.RelationName) bool {
+		return slices.Contains(tablesWithTriggers, n.Name)
+	})
+}
+
+// explainUsedEmptyTables returns a sentence if the files succeeded with tables whose rows were not copied, otherwise "".
+func explainUsedEmptyTables(emptyTables, usedRelations []string) string {
+	used := ops.Filter(emptyTables, func(key string) bool { return slices.Contains(usedRelations, key) })
+	if len(used) == 0 {
+		return ""
+	}
+
+	names := ops.Map(used, func(key string) string { return strings.TrimPrefix(key, "public.") })
+	return "It also uses " + ops.JoinNames(names, len(names)) + ". The database is too large to copy these rows."
+}

@@ -1,0 +1,160 @@
+package rehearse
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrations/review/livefacts"
+	"github.com/dbbot/dbbot/ops/pg/script"
+	"github.com/dbbot/dbbot/ops/pg/sqltree"
+)
+
+const (
+	// maxOffendingKeys limits the keys of offending rows that people see.
+	maxOffendingKeys = 10
+	// offendingRowsTimeout limits the search for these rows, because the card shows the failure only afterwards.
+	offendingRowsTimeout = 2 * time.Minute
+)
+
+// OffendingRows are the rows because of which PostgreSQL refused a statement.
+type OffendingRows struct {
+	Table         string // as people write it
+	Count         int64
+	MayBeMore     bool     // the search has stopped after Count rows
+	Keys          []string // of the first rows; empty without a primary key
+	AreKeysOpaque bool     // the keys are numbers or UUIDs, which say nothing about people
+	RepairSQL     string   // corrects the rows, with unknownValue for a value that people must choose; may be empty
+	// IsRepairInFile means that earlier statements of the plan use the table. RepairSQL then belongs directly before the failed statement.
+	IsRepairInFile bool
+}
+
+// findOffendingRows returns nil if the statement failed for another reason than some rows. The linter knows a query for most kinds of conflict.
+// For the others, PostgreSQL runs the statement on parts of the table.
+func (r *rehearsalRun) findOffendingRows(ctx context.Context, copyURL ops.Secret, f Failure) *OffendingRows {
+	step := r.steps[f.Step]
+	if f.Statement < 0 || f.Statement >= len(step.Script.Statements) || !canBeCausedByRows(f.Code) {
+		return nil
+	}
+	if err := r.repeatRolledBackStatements(ctx, step.Script, f.Statement); err != nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, offendingRowsTimeout)
+	defer cancel()
+	failed, earlier := step, step
+	failed.Script.Statements, failed.Step.AppliedStatements = step.Script.Statements[f.Statement:f.Statement+1], 0
+	earlier.Script.Statements = step.Script.Statements[:f.Statement]
+	found := r.queryOffendingRows(ctx, copyURL, failed, f)
+	if probed := r.probeOffendingRows(ctx, failed.Script.Statements[0].Node); probed.Count > found.Count {
+		found = probed
+	}
+	if found.Count == 0 {
+		return nil
+	}
+	_, name := schema.SplitKey(found.Table)
+	usedEarlier := lint.MentionedNames(append(slices.Clone(r.steps[:f.Step]), earlier))
+	found.IsRepairInFile = slices.ContainsFunc(usedEarlier, func(n schema.RelationName) bool { return n.Name == name })
+	found.Table = ops.PrintableName(strings.TrimPrefix(found.Table, "public."))
+	return &found
+}
+
+// canBeCausedByRows reports whether an SQLSTATE is a data exception, a violated constraint, or an exception of a function.
+func canBeCausedByRows(code string) bool {
+	return slices.ContainsFunc([]string{"22", "23", "P0"}, func(class string) bool { return strings.HasPrefix(code, class) })
+}
+
+// repeatRolledBackStatements gives the copy the state that the failed statement has seen.
+func (r *rehearsalRun) repeatRolledBackStatements(ctx context.Context, file script.Script, failedStatement int) error {
+	if r.conn.PgConn().TxStatus() == 'I' {
+		return nil
+	}
+	first := 0
+	for file.Mode != script.InTransaction && file.AtomicGroupEnd(first) <= failedStatement {
+		first = file.AtomicGroupEnd(first)
+	}
+	texts := ops.Map(file.Statements[first:failedStatement], func(statement script.Statement) string { return statement.Text })
+	runner := fileRunner{lockTracer: &lockTracer{conn: r.conn}}
+	for _, sql := range slices.Concat([]string{"ROLLBACK", "BEGIN"}, texts) {
+		if err := runner.exec(ctx, sql); err != nil {
+			return err
+		}
+	}
+	return runner.commitUnlessShared(ctx)
+}
+
+// queryOffendingRows runs the linter's queries for a step with one statement. The result is empty if none of them finds a row.
+func (r *rehearsalRun) queryOffendingRows(ctx context.Context, copyURL ops.Secret, step lint.ParsedStep, f Failure) OffendingRows {
+	c, err := apply.Open(ctx, r.options.readerOptions(copyURL, "rehearsal_url"))
+	if err != nil {
+		return OffendingRows{}
+	}
+	defer c.Close()
+	facts, err := livefacts.NewReader(c).ReadFacts(ctx, lint.MentionedRelations([]lint.ParsedStep{step}))
+	if err != nil {
+		return OffendingRows{}
+	}
+	for _, requirement := range lint.ListRowRequirements(step, facts) {
+		isOtherColumn := f.columnName != "" && len(requirement.Columns) > 0 && !slices.Contains(requirement.Columns, f.columnName)
+		if requirement.Code != f.Code || isOtherColumn {
+			continue
+		}
+		table, err := r.readKeyedTable(ctx, sqltree.TableSQL(schema.SplitKey(requirement.Table)))
+		if err != nil {
+			continue
+		}
+		query := requirement.OffendingRowsSQL
+		// The linter counts duplicates and missing references by value: SELECT a, b, count(*) FROM … GROUP BY a, b.
+		if values, rest, isGrouped := strings.Cut(strings.TrimPrefix(query, "SELECT "), ", count(*) FROM "); isGrouped {
+			query = fmt.Sprintf("SELECT * FROM %s WHERE (%s) IN (SELECT %[2]s FROM %s)", table.sql, values, rest)
+		}
+		rows, err := r.readOffendingRows(ctx, table, query)
+		if err == nil && rows.Count > 0 {
+			_, condition, _ := strings.Cut(query, " WHERE ")
+			rows.RepairSQL = rows.buildRepairSQL(table, condition, requirement, facts.Tables[requirement.Table])
+			return rows
+		}
+	}
+	return OffendingRows{}
+}
+
+// keyedTable is a table of the copy with its primary key.
+type keyedTable struct {
+	key           string   // "public.orders"
+	sql           string   // its name, with the schema only if the search path needs it
+	keyColumns    []string // quoted; empty without a primary key
+	areKeysOpaque bool
+}
+
+const keyedTableSQL = `SELECT n.nspname || '.' || c.relname, c.oid::regclass::text, coalesce(k.columns, '{}'), coalesce(k.are_opaque, false)
+	FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace, LATERAL (
+		SELECT array_agg(quote_ident(a.attname) ORDER BY k.place) AS columns,
+			bool_and(a.atttypid IN ('int2'::regtype, 'int4'::regtype, 'int8'::regtype, 'uuid'::regtype)) AS are_opaque
+		FROM pg_catalog.pg_index i, unnest(i.indkey) WITH ORDINALITY k(number, place), pg_catalog.pg_attribute a
+		WHERE i.indrelid = c.oid AND i.indisprimary AND k.place <= i.indnkeyatts AND a.attrelid = c.oid AND a.attnum = k.number) k
+	WHERE c.oid = $1::text::regclass`
+
+func (r *rehearsalRun) readKeyedTable(ctx context.Context, nameSQL string) (t keyedTable, err error) {
+	err = r.conn.QueryRow(ctx, keyedTableSQL, nameSQL).Scan(&t.key, &t.sql, &t.keyColumns, &t.areKeysOpaque)
+	return t, err
+}
+
+// readOffendingRows counts the rows of a query, and reads their first keys.
+func (r *rehearsalRun) readOffendingRows(ctx context.Context, table keyedTable, query string) (OffendingRows, error) {
+	rows := OffendingRows{Table: table.key, AreKeysOpaque: table.areKeysOpaque}
+	if err := r.conn.QueryRow(ctx, "SELECT count(*) FROM ("+query+") r").Scan(&rows.Count); err != nil || len(table.keyColumns) == 0 {
+		return rows, err
+	}
+	keysSQL := fmt.Sprintf("SELECT array_agg(k) FROM (SELECT concat_ws(', ', %s) AS k FROM (%s) r ORDER BY %[1]s LIMIT %[3]d) k",
+		strings.Join(table.keyColumns, ", "), query, maxOffendingKeys)
+	_ = r.conn.QueryRow(ctx, keysSQL).Scan(&rows.Keys) // some queries of the linter lack the keys
+	if len(table.keyColumns) > 1 {                     // a list must show where each key ends
+		rows.Keys = ops.Map(rows.Keys, func(key string) string { return "(" + key + ")" })
+	}
+	return rows, nil
+}

@@ -1,0 +1,271 @@
+package rehearse
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/review/standin"
+	"github.com/dbbot/dbbot/ops/migrations/snapshot"
+	"github.com/dbbot/dbbot/ops/pg/catalog/ownership"
+	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/pg/scratchdb"
+	"github.com/dbbot/dbbot/ops/pg/scratchserver"
+	"github.com/dbbot/dbbot/ops/pg/toolhistory"
+)
+
+// realDatabase reads the database for which dbbot rehearses, and has what dbbot has read about it.
+type realDatabase struct {
+	connect.Reader
+	database       string
+	version        int
+	role           string
+	isRoleOfOwner  bool     // role is not the login
+	canActBeyond   bool     // the role can act outside of the database
+	hasOtherPowers bool     // it may do things that need no privilege on an object, such as creating roles
+	currentSchemas string   // the existing schemas of the role's search path, as SET accepts them
+	searchPath     string   // the setting itself, which may contain "$user"
+	schemaNames    []string // currentSchemas without quotation marks
+	timeZone       string
+	locale         scratchdb.Locale
+	schema         snapshot.Schema
+	rightsCommands []string // give a copy of the schema its owners and privileges
+	exemptRoles    []string // row security never applies to them
+
+	maintenanceBytes int64 // maintenance_work_mem of the role
+
+	providerSchemas []string // and the others that are not the application's
+
+	unownedTables map[string]string // by quoted name, with the privileges for writing that the role lacks
+
+	history            toolhistory.TableName
+	replacedExtensions []standin.Extension // a copy gets stand-ins for them
+
+	need *scratchserver.Need // see readNeedOnce
+}
+
+const realDatabaseSQL = `SELECT (SELECT ` + canActBeyondSQL + ` FROM pg_roles me WHERE rolname = session_user),
+	EXISTS (SELECT FROM pg_roles WHERE (rolcreaterole OR rolreplication) AND pg_has_role(oid, 'MEMBER'))
+		OR EXISTS (SELECT FROM pg_shdepend WHERE classid = to_regclass('pg_parameter_acl')),
+	ARRAY(SELECT rolname::text FROM pg_roles WHERE rolsuper OR rolbypassrls),
+	pg_size_bytes(current_setting('maintenance_work_mem')),
+	(SELECT json_object_agg(format('%s.%I', relnamespace::regnamespace, relname), (SELECT string_agg(privilege, ', ')
+			FROM unnest('{INSERT,UPDATE,DELETE}'::text[]) privilege WHERE NOT has_table_privilege(c.oid, privilege)))
+		FROM pg_class c WHERE relkind IN ('r', 'p') AND c.oid >= 16384 AND NOT pg_has_role(relowner, 'USAGE')),
+	current_setting('TimeZone'), pg_encoding_to_char(encoding), datcollate::text, datctype::text,
+	CASE to_jsonb(d) ->> 'datlocprovider' WHEN 'i' THEN 'icu' WHEN 'b' THEN 'builtin' ELSE '' END,
+	coalesce(to_jsonb(d) ->> 'datlocale', to_jsonb(d) ->> 'daticulocale', '')
+	FROM pg_database d WHERE datname = current_database()`
+
+// readRealDatabase needs one round trip. It returns an *ops.Error.
+func readRealDatabase(ctx context.Context, live *apply.Conn) (*realDatabase, error) {
+	server, path := live.Server(), live.SearchPath()
+	r := &realDatabase{
+		Reader: live.Reader(), database: server.Database, version: server.Version, role: server.Role, isRoleOfOwner: live.ActsAsOwner(),
+		searchPath: path.Setting, schemaNames: path.Schemas, currentSchemas: strings.Join(ops.Map(path.Schemas, connect.QuoteIdent), ", "),
+		history: live.HistoryTable(),
+	}
+	r.Settings["lock_timeout"] = milliseconds(lockTimeout)
+
+	var batch pgx.Batch
+	batch.Queue(realDatabaseSQL).QueryRow(connect.ScanInto(
+		&r.canActBeyond, &r.hasOtherPowers, &r.exemptRoles, &r.maintenanceBytes, &r.unownedTables, &r.timeZone,
+		&r.locale.Encoding, &r.locale.Collation, &r.locale.Ctype, &r.locale.Provider, &r.locale.Locale))
+	r.schema = snapshot.QueueRead(&batch)
+	queueStrings(&batch, &r.providerSchemas, "SELECT nspname::text FROM pg_namespace WHERE oid NOT IN ("+ownership.SchemasSQL+")")
+	batch.Queue(standin.ExtensionsSQL, standin.ListNames()).
+		Query(connect.CollectInto(&r.replacedExtensions, pgx.RowToStructByPos[standin.Extension]))
+	queueStrings(&batch, &r.rightsCommands, rightsSQL, r.role)
+	return r, ensureMessage(r.SendBatch(ctx, &batch).Close(), "The schema of the database could not be read.", "")
+}
+
+type scratchServer struct {
+	connectOptions   connect.Options // for the session in which the files run
+	adminConn        *pgx.Conn       // creates and drops the scratch database; connected to another database
+	version          int
+	isRealServer     bool
+	templateDatabase string // the database that is copied with its rows; if empty, the scratch database gets the schema without rows
+	noRowsReason     string // why existing rows are not copied
+
+	isTemporary     bool     // dbbot has started it for this rehearsal
+	existingSchemas []string // that each new database has besides public
+}
+
+// hasRealRoles is false for a separate server, which has at most roles with the same names.
+func (s *scratchServer) hasRealRoles() bool { return s.isRealServer || s.isTemporary }
+
+// maxCopiedBytes limits the size of a database that is copied. Copying 1 GB takes about 5 s.
+const maxCopiedBytes = 1 << 30
+
+// openScratchServer connects to the server for rehearsals, and refuses one on which a rehearsal could harm the real
+// database. It returns an *ops.Error.
+func openScratchServer(ctx context.Context, o Options, r *realDatabase, application string) (*scratchServer, error) {
+	p := &scratchServer{connectOptions: o.scratchServerOptions(application)}
+	options := p.connectOptions
+	if options.URL == o.URL {
+		options.SecondSession = r.Conn
+	} else if err := o.realServerOptions(application).RequireDedicatedSession(ctx, r.Conn); err != nil { // pg_dump needs one
+		return nil, err
+	}
+
+	var err error
+	p.adminConn, err = connect.Open(ctx, options)
+	if err != nil {
+		return nil, err
+	}
+	if err := p.checkSafetyAndChooseTemplate(ctx, o, r); err != nil {
+		connect.Close(p.adminConn)
+		return nil, err
+	}
+	return p, nil
+}
+
+type serverInfo struct {
+	database           string
+	bytes              int64
+	canCreateDatabases bool
+	canActBeyond       bool // the role can act on files, programs and everything else of the server
+	isReplica          bool
+}
+
+// readInfo reads the properties of the server, and whether it is the real one.
+func (s *scratchServer) readInfo(ctx context.Context, o Options, r *realDatabase) (info serverInfo, err error) {
+	err = s.adminConn.QueryRow(ctx, `SELECT rolcreatedb OR rolsuper, `+canActBeyondSQL+`,
+		pg_is_in_recovery(), current_setting('server_version_num')::int, current_database()::text, pg_database_size(current_database())
+		FROM pg_roles me WHERE rolname = current_user`,
+	).Scan(&info.canCreateDatabases, &info.canActBeyond, &info.isReplica, &s.version, &info.database, &info.bytes)
+	s.isRealServer = s.connectOptions.URL == o.URL
+	if err == nil && !s.isRealServer {
+		s.isRealServer, err = r.isSameServer(ctx, s.adminConn)
+	}
+	if err != nil {
+		err = serverReadError(err)
+	}
+	return info, err
+}
+
+// checkSafetyAndChooseTemplate checks that rehearsals are safe on the server, and decides whether its database can be copied.
+func (s *scratchServer) checkSafetyAndChooseTemplate(ctx context.Context, o Options, r *realDatabase) error {
+	info, err := s.readInfo(ctx, o, r)
+	if err == nil {
+		err = s.checkCanRehearseSafely(o, r, info)
+	}
+	if err != nil {
+		return err
+	}
+	if o.ScratchServerURL == "" || s.isRealServer || o.OmitsScratchRows {
+		return nil
+	}
+	schema, err := readSchemaAndClearSearchPath(ctx, s.adminConn)
+	switch {
+	case err != nil:
+		return serverReadError(err)
+	case schema.Fingerprint(nil) != r.schema.Fingerprint(nil): // not a branch of the real database, or an outdated one
+	case info.bytes > maxCopiedBytes:
+		s.noRowsReason = "its database is too large to copy each time"
+	default:
+		s.templateDatabase = info.database
+		return s.reconnectToOtherDatabaseOrSkipCopy(ctx)
+	}
+	return nil
+}
+
+// checkCanRehearseSafely refuses a server on which a rehearsal could harm the real database, or cannot run.
+func (s *scratchServer) checkCanRehearseSafely(o Options, r *realDatabase, info serverInfo) error {
+	name, role := ops.PrintableName(o.Alias), connect.QuoteIdent(s.adminConn.Config().User)
+	const otherServerHint = "Set rehearsal_url to another server or a branch."
+	switch {
+	case s.isRealServer && o.ScratchServerURL != "" && info.database == r.database:
+		return &ops.Error{Message: "rehearsal_url is " + name + " itself.", Hint: otherServerHint}
+	case s.isRealServer && o.AvoidsLiveServer:
+		return &ops.Error{Message: "rehearsal_url is on the server of " + name + ".", Hint: otherServerHint}
+	case s.isRealServer && info.canActBeyond:
+		return &ops.Error{
+			Message: "dbbot does not rehearse on the server of " + name + " as " + ops.PrintableName(role) +
+				", because this role can act outside a scratch database.",
+			Hint: "Set restore_url to a role with CREATEDB that is not a superuser, or rehearsal_url to another server.",
+		}
+	case info.isReplica:
+		return &ops.Error{Message: "The rehearsal server is a read-only replica.", Hint: otherServerHint}
+	case !info.canCreateDatabases:
+		return &ops.Error{
+			Message: "dbbot's role " + ops.PrintableName(role) + " may not create databases on the rehearsal server.",
+			Hint:    "ALTER ROLE " + ops.PrintableName(role) + " CREATEDB; -- there, or set rehearsal_url to another server",
+		}
+	}
+	return nil
+}
+
+// isSameServer reports whether another session is on the same server, whatever the addresses are. It takes a lock in
+// the real database and looks for it through the other session. The system identifier is not enough, because a branch
+// or clone has the same one.
+func (r *realDatabase) isSameServer(ctx context.Context, other *pgx.Conn) (bool, error) {
+	var random [8]byte
+	rand.Read(random[:])                                              // never fails (crypto/rand, Go 1.24)
+	key := int64(binary.LittleEndian.Uint64(random[:]) & (1<<63 - 1)) // not negative
+	if err := connect.ExecScript(ctx, r.Conn, "BEGIN", fmt.Sprintf("SELECT pg_catalog.pg_advisory_xact_lock(%d::pg_catalog.int8)", key)); err != nil {
+		return false, err
+	}
+	isSame, err := isLockHeld(ctx, other, key)
+	return isSame, errors.Join(err, connect.ExecScript(ctx, r.Conn, "COMMIT"))
+}
+
+// isLockHeld reports whether any session of the server holds an advisory lock with this key, in any database.
+func isLockHeld(ctx context.Context, c *pgx.Conn, key int64) (bool, error) {
+	var isHeld bool
+	err := c.QueryRow(ctx, `SELECT EXISTS (SELECT FROM pg_locks WHERE locktype = 'advisory' AND granted AND objsubid = 1
+		AND (classid::bigint << 32) | objid::bigint = $1)`, key).Scan(&isHeld)
+	return isHeld, err
+}
+
+// reconnectToOtherDatabaseOrSkipCopy connects adminConn to another database, because nobody may be connected to a database that is copied.
+// If other clients use the database, dbbot does not copy it: PostgreSQL would wait for them for five seconds and then
+// refuse.
+func (s *scratchServer) reconnectToOtherDatabaseOrSkipCopy(ctx context.Context) error {
+	var hasOtherClients bool
+	err := s.adminConn.QueryRow(ctx, `SELECT EXISTS (SELECT FROM pg_stat_activity
+		WHERE datname = $1 AND pid <> pg_backend_pid() AND backend_type = 'client backend')`, s.templateDatabase).Scan(&hasOtherClients)
+	switch {
+	case err != nil:
+		return err
+	case hasOtherClients:
+		s.templateDatabase, s.noRowsReason = "", templateInUse
+		return nil
+	}
+	for _, database := range []string{"postgres", "template1"} {
+		options := withDatabase(s.connectOptions, database)
+		conn, err := connect.Open(ctx, options)
+		if err == nil {
+			connect.Close(s.adminConn)
+			s.adminConn, s.connectOptions = conn, options
+			return nil
+		}
+	}
+	s.templateDatabase, s.noRowsReason = "", "its server has no other database to connect to"
+	return nil
+}
+
+const templateInUse = "its database is in use or belongs to another role"
+
+// serverReadError explains to people that the server for rehearsals did not answer a query.
+func serverReadError(err error) error {
+	return ensureMessage(err, "The rehearsal server did not answer.", "See dbbot's log.")
+}
+
+// describe says for people where the scratch database is.
+func (s *scratchServer) describe() string {
+	if s.isRealServer {
+		return "the same server"
+	}
+	if s.isTemporary {
+		return "a temporary server"
+	}
+	return "the server " + ops.PrintableName(s.adminConn.Config().Host)
+}

@@ -1,0 +1,100 @@
+package rehearse
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/jackc/pgerrcode"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/pg/connect"
+)
+
+// sessionSettings returns the settings of the session in which the files run.
+func (r *rehearsalRun) sessionSettings() map[string]string {
+	searchPath := r.real.currentSchemas
+	if r.scratchServer.hasRealRoles() && !r.usesOtherRole {
+		searchPath = r.real.searchPath // It may contain "$user", which SET ROLE changes.
+	}
+	settings := map[string]string{
+		"search_path":                         searchPath,
+		"TimeZone":                            r.real.timeZone,
+		"standard_conforming_strings":         "on",
+		"synchronous_commit":                  "off",
+		"lock_timeout":                        milliseconds(lockTimeout),
+		"statement_timeout":                   milliseconds(r.timeout),
+		"idle_in_transaction_session_timeout": milliseconds(idleTimeout),
+		"client_connection_check_interval":    "1000",
+	}
+	if bytes, isCopied := r.chooseMaintenanceBytes(); isCopied {
+		settings["maintenance_work_mem"] = strconv.FormatInt(bytes>>10, 10)
+	}
+	if r.actsAsOwner {
+		settings["role"] = r.real.role
+	}
+	return settings
+}
+
+// listSettingStatements repeats the settings of the session, and limits its temporary files if the role may.
+func (r *rehearsalRun) listSettingStatements() []string {
+	return []string{connect.SessionSettingsSQL(r.sessionSettings()), r.limitTempFilesSQL()}
+}
+
+func (r *rehearsalRun) settingsSQL() string { return strings.Join(r.listSettingStatements(), "; ") }
+
+// discardStatements remove what a file left in the session. Unlike DISCARD ALL, they can run in a transaction.
+var discardStatements = []string{
+	"CLOSE ALL", "SET SESSION AUTHORIZATION DEFAULT", "RESET ROLE", "RESET ALL", "DEALLOCATE ALL", "UNLISTEN *",
+	"SELECT pg_catalog.pg_advisory_unlock_all()", "DISCARD PLANS", "DISCARD TEMP", "DISCARD SEQUENCES",
+}
+
+// listResetStatements returns the statements that leave a session with nothing but these settings.
+func listResetStatements(settings []string) []string {
+	return slices.Concat(discardStatements, settings)
+}
+
+func buildResetSQL(settings []string) string {
+	return strings.Join(listResetStatements(settings), "; ")
+}
+
+func queueReset(batch *pgx.Batch, settings []string) {
+	for _, sql := range listResetStatements(settings) {
+		batch.Queue(sql)
+	}
+}
+
+func (r *rehearsalRun) openSession(ctx context.Context, scratch *scratchDatabase) (*pgx.Conn, error) {
+	return openScratchSession(ctx, r.buildSessionOptions(scratch))
+}
+
+// openHelperSession is openSession for a caller whose first statement is settingsSQL.
+func (r *rehearsalRun) openHelperSession(ctx context.Context, scratch *scratchDatabase) (*pgx.Conn, error) {
+	options := r.buildSessionOptions(scratch)
+	options.RepeatsSettings = true
+	return openScratchSession(ctx, options)
+}
+
+func (r *rehearsalRun) buildSessionOptions(scratch *scratchDatabase) connect.Options {
+	options := withDatabase(r.scratchServer.connectOptions, scratch.name)
+	options.Settings = r.sessionSettings()
+	options.OnNotice = r.countHTTPRequest
+	return options
+}
+
+func openScratchSession(ctx context.Context, options connect.Options) (*pgx.Conn, error) {
+	c, err := connect.Open(ctx, options)
+	// The database has just been created, so only a pooler can say that it does not exist.
+	if connect.RefusalCode(err) == pgerrcode.InvalidCatalogName {
+		return nil, &ops.Error{
+			Message: "The connection to the rehearsal server goes through a pooler " +
+				"that does not accept scratch databases.",
+			Hint: "Set " + options.URLSetting + " to PostgreSQL's own address, " +
+				"or add * = host=… to PgBouncer's [databases].",
+			Cause: err,
+		}
+	}
+	return c, err
+}

@@ -1,0 +1,399 @@
+package rehearse
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrations/reverse"
+	"github.com/dbbot/dbbot/ops/migrations/review/compare"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/locking"
+	"github.com/dbbot/dbbot/ops/migrations/snapshot"
+	"github.com/dbbot/dbbot/ops/pg/connect"
+)
+
+// watchedRelation is a relation of the scratch database, as it was when the watcher last read it.
+type watchedRelation struct {
+	key          string   // its name before the plan, by which the real database knows it
+	kind         string   // pg_class.relkind
+	indexedTable uint32   // oid of the table, if this is an index
+	fileNode     uint32   // its relfilenode
+	scans        int64    // sequential scans in this transaction
+	lockModes    []string // of the locks that this transaction holds on it
+	wasUsed      bool     // a statement has read or written it
+
+	scansAsTarget int64            // by statements that changed or indexed it, in all transactions
+	written       lint.WrittenRows // counted like scans
+}
+
+// lockTracer finds out after each statement what the transaction has locked, rewritten and scanned.
+type lockTracer struct {
+	conn      *pgx.Conn
+	hasRows   bool                        // the scratch database has a copy of the rows
+	relations map[uint32]*watchedRelation // by oid; those that existed before the plan
+
+	usedTables map[string]bool // by key: a statement has scanned or written it
+
+	scannedTables []string // keys
+}
+
+// firstNormalOID is PostgreSQL's FirstNormalObjectId. Objects with a lower oid belong to the system.
+const firstNormalOID = 16384
+
+// newLockTracer reads the relations that exist before the plan.
+func newLockTracer(ctx context.Context, c *pgx.Conn, hasRows bool) (*lockTracer, error) {
+	w := &lockTracer{conn: c, hasRows: hasRows, relations: map[uint32]*watchedRelation{}, usedTables: map[string]bool{}}
+	rows, _ := c.Query(ctx, `SELECT c.oid, n.nspname || '.' || c.relname, c.relkind::text, coalesce(i.indrelid, 0), c.relfilenode
+		FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace LEFT JOIN pg_catalog.pg_index i ON i.indexrelid = c.oid
+		WHERE c.oid >= $1 AND n.nspname NOT LIKE 'pg\_%' AND c.relkind <> 'c'`, uint32(firstNormalOID))
+	var oid uint32
+	var r watchedRelation
+	_, err := pgx.ForEachRow(rows, []any{&oid, &r.key, &r.kind, &r.indexedTable, &r.fileNode}, func() error {
+		relation := r
+		w.relations[oid] = &relation
+		return nil
+	})
+	return w, err
+}
+
+// refreshFileNodes reads the file numbers again after changes that were not traced: those outside a transaction, or
+// rolled back.
+func (l *lockTracer) refreshFileNodes(ctx context.Context) error {
+	rows, _ := l.conn.Query(ctx, "SELECT oid, relfilenode FROM pg_catalog.pg_class WHERE oid >= $1", uint32(firstNormalOID))
+	var oid, fileNode uint32
+	_, err := pgx.ForEachRow(rows, []any{&oid, &fileNode}, func() error {
+		if r := l.relations[oid]; r != nil {
+			r.fileNode = fileNode
+		}
+		return nil
+	})
+	return err
+}
+
+// relationState describes a relation that the transaction has locked.
+type relationState struct {
+	oid       uint32
+	lockModes []string
+	fileNode  uint32 // 0 if the relation no longer exists
+	scans     int64
+	written   lint.WrittenRows
+}
+
+// resetLocksAndScanCounts forgets the locks of the previous transaction, and reads how often each relation was scanned. PostgreSQL
+// continues these counters in the next transaction if the session has not published them yet. firstSQL runs before that, in
+// the same round trip.
+func (l *lockTracer) resetLocksAndScanCounts(ctx context.Context, firstSQL ...string) error {
+	for _, r := range l.relations {
+		r.lockModes, r.scans, r.written = nil, 0, lint.WrittenRows{}
+	}
+
+	var batch pgx.Batch
+	for _, sql := range firstSQL {
+		batch.Queue(sql)
+	}
+	const countersSQL = `SELECT relid, seq_scan, n_tup_ins, n_tup_upd, n_tup_del
+		FROM pg_catalog.pg_stat_xact_user_tables WHERE seq_scan + n_tup_ins + n_tup_upd + n_tup_del > 0`
+	batch.Queue(countersSQL).Query(func(rows pgx.Rows) error {
+		var s relationState
+		targets := []any{&s.oid, &s.scans, &s.written.Inserted, &s.written.Updated, &s.written.Deleted}
+		_, err := pgx.ForEachRow(rows, targets, func() error {
+			if r := l.relations[s.oid]; r != nil {
+				r.scans, r.written = s.scans, s.written
+			}
+			return nil
+		})
+		return err
+	})
+	queueExtensionCheck(&batch)
+	return l.conn.SendBatch(ctx, &batch).Close()
+}
+
+// traceLastStatement returns what the last successful statement has locked, rewritten and scanned. Call it before the
+// transaction ends. isTruncate says that new files are empty, so that nothing was rewritten or scanned.
+func (l *lockTracer) traceLastStatement(ctx context.Context, isTruncate bool) (lint.StatementTrace, error) {
+	trace := lint.StatementTrace{HadRows: l.hasRows, HeldModes: map[string]string{}}
+	trace.WrittenRows = map[string]lint.WrittenRows{}
+	states, err := l.readLockedRelations(ctx)
+	if err != nil {
+		return trace, err
+	}
+	strongestModes := map[uint32]string{} // by oid
+	for _, s := range states {
+		strongestModes[s.oid] = locking.StrongestMode(s.lockModes)
+	}
+	for _, s := range states {
+		r := l.relations[s.oid]
+		if r == nil {
+			continue // The plan has created this relation, so nobody else uses it.
+		}
+		r.wasUsed = r.wasUsed || slices.ContainsFunc(s.lockModes, isModeOfQuery)
+		if !isTruncate {
+			l.recordUse(r, s)
+		}
+		if len(r.lockModes) > 0 {
+			trace.HeldModes[r.key] = locking.StrongestMode(r.lockModes)
+		}
+		lock := r.detectStatementLock(s, isTruncate)
+		isIndex := r.indexedTable != 0
+		tableMode := strongestModes[r.indexedTable]
+		isCoveredByTable := isIndex && locking.StrongestMode([]string{tableMode, lock.Mode}) == tableMode
+		hasEffect := lock.Mode != "" || lock.Rewrite || lock.Scan
+		if hasEffect && lock.Mode != locking.AccessShare && !isCoveredByTable {
+			trace.Locks = append(trace.Locks, lock)
+		}
+		if l.hasRows && slices.Contains(s.lockModes, locking.RowExclusive) {
+			trace.WrittenRows[r.key] = lint.WrittenRows{
+				Inserted: s.written.Inserted - r.written.Inserted,
+				Updated:  s.written.Updated - r.written.Updated,
+				Deleted:  s.written.Deleted - r.written.Deleted,
+			}
+		}
+		r.lockModes, r.fileNode, r.scans, r.written = s.lockModes, s.fileNode, s.scans, s.written
+	}
+	slices.SortFunc(trace.Locks, func(a, b locking.Lock) int { return strings.Compare(a.Relation, b.Relation) })
+	return trace, nil
+}
+
+func isModeOfQuery(mode string) bool {
+	return mode == locking.AccessShare || mode == locking.RowShare || mode == locking.RowExclusive
+}
+
+// listUsedRelations returns the keys of the relations that the traced statements have read or written.
+func (l *lockTracer) listUsedRelations() (keys []string) {
+	for _, r := range l.relations {
+		if r.wasUsed {
+			keys = append(keys, r.key)
+		}
+	}
+	return keys
+}
+
+const lockedRelationsSQL = `SELECT l.relation, l.modes, coalesce(c.relfilenode, 0),
+			coalesce(pg_catalog.pg_stat_get_xact_numscans(l.relation), 0),
+			pg_catalog.pg_stat_get_xact_tuples_inserted(l.relation),
+			pg_catalog.pg_stat_get_xact_tuples_updated(l.relation),
+			pg_catalog.pg_stat_get_xact_tuples_deleted(l.relation)
+		FROM (SELECT relation, array_agg(replace(mode, 'Lock', '')) AS modes FROM pg_catalog.pg_locks
+			WHERE locktype = 'relation' AND pid = pg_catalog.pg_backend_pid() AND granted AND relation >= $1
+			AND database = (SELECT oid FROM pg_catalog.pg_database WHERE datname = pg_catalog.current_database()) GROUP BY relation) l
+		LEFT JOIN pg_catalog.pg_class c ON c.oid = l.relation`
+
+// readLockedRelations follows each statement, so it also looks for a real extension.
+func (l *lockTracer) readLockedRelations(ctx context.Context) ([]relationState, error) {
+	scanState := func(row pgx.CollectableRow) (s relationState, err error) {
+		err = row.Scan(&s.oid, &s.lockModes, &s.fileNode, &s.scans,
+			&s.written.Inserted, &s.written.Updated, &s.written.Deleted)
+		return s, err
+	}
+
+	var states []relationState
+	var batch pgx.Batch
+	batch.Queue(lockedRelationsSQL, uint32(firstNormalOID)).Query(connect.CollectInto(&states, scanState))
+	queueExtensionCheck(&batch)
+	err := l.conn.SendBatch(ctx, &batch).Close()
+	return states, err
+}
+
+// detectStatementLock returns what the last statement did to the relation: its new lock, and whether it rewrote or scanned the relation.
+func (w *watchedRelation) detectStatementLock(s relationState, isTruncate bool) locking.Lock {
+	newModes := slices.DeleteFunc(slices.Clone(s.lockModes), func(mode string) bool { return slices.Contains(w.lockModes, mode) })
+	lock := locking.Lock{Relation: w.key, Mode: locking.StrongestMode(newModes)}
+	if isTruncate {
+		return lock
+	}
+	hasNewFile := s.fileNode != w.fileNode && s.fileNode != 0
+	isSequence := w.kind == "S"
+	lock.Rewrite = hasNewFile && !isSequence
+	lock.Scan = s.scans > w.scans && w.indexedTable == 0
+	if lock.Rewrite { // A rewrite needs the strongest lock, even if the transaction held that before.
+		lock.Mode = locking.StrongestMode(s.lockModes)
+	}
+	return lock
+}
+
+const clearSearchPathSQL = "SET search_path = ''"
+
+func readSchemaAndClearSearchPath(ctx context.Context, c *pgx.Conn) (snapshot.Schema, error) {
+	var batch pgx.Batch
+	batch.Queue(clearSearchPathSQL)
+	objects := snapshot.QueueRead(&batch)
+	return objects, c.SendBatch(ctx, &batch).Close()
+}
+
+// unreportedKinds are kinds of objects whose changes are only a part of other changes.
+var unreportedKinds = []string{"version", "order of columns", "parent of", "enum value"}
+
+type Change struct {
+	Action Action
+	Kind   string // "column"
+	Name   string // "orders.note", with the schema unless that is public
+}
+
+// Action says how an object changed.
+type Action string
+
+const (
+	Added   Action = "new"
+	Removed Action = "dropped"
+	Altered Action = "changed"
+)
+
+// maxChanges limits the listed changes. People judge a larger plan by its files.
+const maxChanges = 500
+
+// compareSchemas returns the differences between two schemas. If a table was created or dropped, it does not list the
+// table's parts.
+func compareSchemas(before, after snapshot.Schema) []Change {
+	var changes []Change
+	created, dropped, changed := snapshot.Compare(before, after)
+	for action, objects := range map[Action][]snapshot.Object{Added: created, Removed: dropped, Altered: changed} {
+		for _, o := range objects {
+			if !slices.Contains(unreportedKinds, o.Kind) {
+				name := ops.PrintableName(strings.TrimPrefix(o.Name, "public."))
+				changes = append(changes, Change{Action: action, Kind: o.Kind, Name: name})
+			}
+		}
+	}
+
+	slices.SortFunc(changes, func(a, b Change) int {
+		return cmp.Or(cmp.Compare(a.Action, b.Action), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name))
+	})
+	return changes[:min(len(changes), maxChanges)]
+}
+
+// Trace is what a rehearsal has found out.
+type Trace struct {
+	Steps   []Step   // those that have begun, in the order of the plan
+	Failure *Failure // the statement that ended the rehearsal; nil if none failed
+	// If the trace is incomplete, one of these says why. The reasons are sentences.
+	RefusalReason string // nothing was rehearsed
+	StopReason    string // it was interrupted, or the files need something that the copy lacks
+	SkipReason    string // replaces RefusalReason if nobody has configured the rehearsal, so it changes no exit code
+
+	WasInterrupted bool // dbbot is stopping, so another process must repeat the rehearsal
+
+	Server           string                   // of the scratch database: "the server of orders", "the server of rehearsal_url"
+	HasRows          bool                     // the scratch database had rows: those of rehearsal_url, of small tables or, for RehearseOnRows, those of RowsAt
+	RowsAt           time.Time                // when the real database had these rows; zero if unknown
+	Version          int                      // of that server, such as 150018
+	Missing          []string                 // what the scratch database lacked, for people
+	StandIns         []string                 // the extensions that it had only as stand-ins
+	MeasuredWaits    map[string]time.Duration // how long the application's own statements waited in RehearseOnRows, by table without its schema
+	UnmeasuredReason string                   // a sentence if none of them could run
+
+	// These are only set if dbbot may copy small tables and the files use rows.
+	HasPassedOnLiveRows bool   // the files have succeeded on a copy of all rows that they use
+	IsSlowOnRows        bool   // they took longer than MaxTimeOnSmallTables there
+	NoRowsReason        string // a sentence that says why they were not tried on rows
+
+	OmittedTables string // names the tables whose rows were not tried, because the backup leaves them out
+
+	Effects *lint.Effects // on the copied rows; nil unless the files have passed, and dbbot could compare the rows
+
+	UntriedUpdates []string // tables with a new trigger or check, in which a limit stopped the update of all rows
+
+	MissingLocale string // of the real database, if the scratch database had another one
+
+	IsOnTemporaryServer bool
+	IsOnRealServer      bool
+	HadRealRights       bool // the files ran as the real role, and all objects had their owners and privileges
+
+	Comparison       *compare.Report // what the files change for the application; nil unless all of them succeeded
+	UncomparedReason string          // a sentence if they succeeded and Comparison is nil
+	LacksDefinitions bool            // the files replace definitions, and Comparison does not have them
+
+	Took    time.Duration // includes the creation of the database
+	Changes []Change      // made to the schema by all files together; empty if a file was not applied
+
+	ChangedColumns map[string]bool // see snapshot.CompareColumns; nil if a file was not applied
+	KeptColumns    map[string]bool // see snapshot.FindKeptColumns
+
+	Reverses      reverse.Set    // empty unless Options.PreparesReverses is set, and all files have passed
+	reversedFiles []reverse.File // for the proof on rows; may be nil
+
+	largeTableBytes int64 // of the tables that the files use, if they were too large for a fresh copy
+
+	scannedTables []string // keys of the tables whose rows the files have read
+
+	roundTrip time.Duration // the shortest time in which the scratch database has answered
+
+	stoppedAt   *Failure  // like Failure, but also if its cause is in the copy
+	usedTables  []string  // keys of the tables that the files have scanned or written
+	rowVersions string    // of these tables, with HasPassedOnLiveRows
+	timedOutAt  time.Time // when the files reached their time limit on small tables
+	unreadViews []string  // names of the materialized views that need no refresh
+	dump        []byte    // of the schema, for further scratch databases; may be nil
+}
+
+// Step is the trace of one file.
+type Step struct {
+	RefusalReason string // a sentence; later files were rehearsed anyway
+	Statements    []Statement
+	WholeFile     *Statement // the trace of a file that could not be parsed
+}
+
+// Statement is the trace of one statement.
+type Statement struct {
+	Traced bool // Trace is valid; otherwise the statement's effects could not be observed, and the linter uses its rules
+	Trace  lint.StatementTrace
+	Took   time.Duration
+}
+
+type Failure struct {
+	Step      int
+	Statement int // index in the file; the number of statements if the COMMIT failed; -1 for the file as a whole
+	Line      int // 0 if unknown
+	Column    int
+	Code      string // SQLSTATE
+	Message   string // PostgreSQL's, without row values
+	Hint      string
+	Certain   bool   // the statement would fail in the real database, too
+	Doubt     string // a sentence that says why it might not; empty if Certain
+
+	IsOnLiveRows  bool // it failed on a copy of small tables
+	DependsOnRows bool // such a copy may give another result in the next plan
+
+	Rows *OffendingRows // the rows that the statement conflicts with, if RehearseOnRows has found them
+
+	serverError    *pgconn.PgError // may have row values
+	columnName     string          // of the column that PostgreSQL names; may be empty
+	insideFunction bool            // it failed in a function or a DO block
+
+	neededTables []string // names of the tables in which the statement may have missed a row
+	isOfWrite    bool     // the statement may write rows
+	absentData   string   // see findAbsentData
+}
+
+// StatementAt returns the trace of a statement. It returns false if the linter must use its rules instead.
+func (t *Trace) StatementAt(stepIndex, statementIndex int) (_ Statement, isTraced bool) {
+	if t == nil || stepIndex >= len(t.Steps) || statementIndex >= len(t.Steps[stepIndex].Statements) {
+		return Statement{}, false
+	}
+	s := t.Steps[stepIndex].Statements[statementIndex]
+	return s, s.Traced
+}
+
+// clone returns a copy in which the failure and the usage of the live statements can change.
+func (t *Trace) clone() Trace {
+	c := *t
+	if t.Failure != nil {
+		c.Failure = new(*t.Failure)
+	}
+	if t.Comparison != nil {
+		c.Comparison = new(*t.Comparison)
+	}
+	return c
+}
+
+func (t *Trace) allStepsPassed() bool { return t.Failure == nil && !t.hasRefusedStep() }
+
+func (t *Trace) hasRefusedStep() bool {
+	return slices.ContainsFunc(t.Steps, func(s Step) bool { return s.RefusalReason != "" })
+}

@@ -1,0 +1,187 @@
+package rehearse
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	pg "github.com/pganalyze/pg_query_go/v6"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/pg/sqltree"
+)
+
+const (
+	// maxWorkloadStatements limits the statements that run beside the files, each in its own session.
+	maxWorkloadStatements = 6
+	// maxWorkloadAttempts limits the statements that dbbot tries, because some fail with the values of an existing row.
+	maxWorkloadAttempts = 30
+	// workloadInterval is the time between two runs of a statement. More load would slow down the files.
+	workloadInterval = 50 * time.Millisecond
+	// maxWorkloadStatementTime excludes slow statements, for whose locks the files would have to wait.
+	maxWorkloadStatementTime = 200 * time.Millisecond
+)
+
+// workloadStatement is a frequent statement of the application, with values of the copy as parameters.
+type workloadStatement struct {
+	table   string // without its schema
+	isWrite bool
+	sql     string
+	conn    *pgx.Conn
+	usual   time.Duration // without the migration
+	longest time.Duration
+}
+
+// startWorkload runs the application's most frequent reads and writes of the same tables until the caller calls stop,
+// which writes the longest wait for each table into the trace. It does nothing in a rehearsal without copied rows.
+func (r *rehearsalRun) startWorkload(ctx context.Context, scratch *scratchDatabase, runner *fileRunner) (stop func()) {
+	if !r.isOnCopiedRows {
+		return func() {}
+	}
+
+	started := r.openWorkload(ctx, withDatabase(scratch.connectOptions, scratch.name))
+	untilStopped, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	for _, w := range started {
+		running.Go(func() { w.repeat(ctx, untilStopped) })
+	}
+
+	reason := ""
+	if len(started) == 0 {
+		reason = cmp.Or(r.workload.UnreadReason, "pg_stat_statements has no statement of these tables that dbbot can repeat.")
+	}
+	before := runner.measureOwnTime()
+	return func() {
+		ownTime := runner.measureOwnTime() - before
+		cancel()
+		running.Wait()
+		waits := map[string]time.Duration{}
+		for _, w := range started {
+			waits[w.table] = max(waits[w.table], min(w.longest-w.usual, ownTime))
+		}
+		r.trace.MeasuredWaits, r.trace.UnmeasuredReason = waits, reason
+	}
+}
+
+// openWorkload opens a session for the most frequent read and the most frequent write that work in the copy, for each table that the files name.
+func (r *rehearsalRun) openWorkload(ctx context.Context, copyOptions connect.Options) (chosen []*workloadStatement) {
+	if _, err := r.conn.Exec(ctx, r.settingsSQL()); err != nil { // the statements need the search path
+		return nil
+	}
+	used, attempts := lint.MentionedNames(r.steps), 0
+	for _, recorded := range r.workload.Statements {
+		query := recorded.Text
+		tree, parseErr := pg.Parse(query)
+		if parseErr != nil || len(tree.GetStmts()) != 1 {
+			continue
+		}
+		n := tree.GetStmts()[0].GetStmt()
+		isWrite := n.GetInsertStmt() != nil || n.GetUpdateStmt() != nil || n.GetDeleteStmt() != nil
+		if !isWrite && n.GetSelectStmt() == nil || externalCall.MatchString(query) {
+			continue
+		}
+		for _, name := range schema.NamesInStatements(n) {
+			isUsed := slices.ContainsFunc(used, func(u schema.RelationName) bool { return u.Name == name.Name })
+			isChosen := func(w *workloadStatement) bool { return w.table == name.Name && w.isWrite == isWrite }
+			isFull := len(chosen) == maxWorkloadStatements || attempts == maxWorkloadAttempts
+			if !isUsed || isFull || slices.ContainsFunc(chosen, isChosen) {
+				continue
+			}
+			attempts++
+			sql, sqlErr := r.fillParameters(ctx, query, n, sqltree.TableSQL(name.Schema, name.Name))
+			w := &workloadStatement{table: name.Name, isWrite: isWrite, sql: sql}
+			if sqlErr == nil && w.open(ctx, copyOptions) == nil {
+				chosen = append(chosen, w)
+			}
+		}
+	}
+	return chosen
+}
+
+var parameterPattern, offsetPattern = lazyregexp.New(`\$(\d+)`), lazyregexp.New(`(?i)\boffset\s+\$\d+`)
+
+// fillParameters replaces each parameter with the value that its column has in a row of the copy. Other parameters, such as a LIMIT, get
+// the value 1, and an OFFSET gets 0.
+func (r *rehearsalRun) fillParameters(ctx context.Context, query string, n *pg.Node, table string) (sql string, err error) {
+	columns := parameterColumns(n)
+	rows, _ := r.conn.Query(ctx, "SELECT key, value FROM (SELECT * FROM "+table+" LIMIT 1) t, pg_catalog.json_each_text(pg_catalog.row_to_json(t))")
+	values, name, value := map[string]string{}, "", (*string)(nil)
+	_, err = pgx.ForEachRow(rows, []any{&name, &value}, func() error {
+		values[name] = "NULL"
+		if value != nil {
+			values[name] = ops.QuoteLiteral(*value)
+		}
+		return nil
+	})
+	query = offsetPattern.ReplaceAllString(query, "OFFSET 0")
+	sql = parameterPattern.ReplaceAllStringFunc(query, func(parameter string) string {
+		number, _ := strconv.Atoi(parameter[1:])
+		return cmp.Or(values[columns[int32(number)]], "'1'")
+	})
+	return sql, err
+}
+
+// parameterColumns returns the columns with which parameters are compared, or to which they are assigned, by the number of the parameter.
+func parameterColumns(n *pg.Node) map[int32]string {
+	columns := map[int32]string{}
+	sqltree.VisitColumnValues(n, func(column string, value *pg.Node) {
+		if p := sqltree.WithoutCast(value).GetParamRef(); p != nil && column != "" {
+			columns[p.GetNumber()] = column
+		}
+	})
+	return columns
+}
+
+// open connects to the copy and runs the statement for the first time. It refuses statements that fail or are slow.
+func (w *workloadStatement) open(ctx context.Context, o connect.Options) (err error) {
+	o.Settings = map[string]string{"statement_timeout": milliseconds(rowRehearsalTimeout)}
+	w.conn, err = connect.Open(ctx, o)
+	if err != nil {
+		return err
+	}
+	firstRunsCtx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	for range 2 { // the first run reads from the disk
+		w.usual, err = w.run(firstRunsCtx)
+	}
+	if err == nil && w.usual > maxWorkloadStatementTime {
+		err = errors.New("the statement is slow")
+	}
+	if err != nil {
+		connect.Close(w.conn)
+	}
+	return err
+}
+
+// run runs the statement and undoes it.
+func (w *workloadStatement) run(ctx context.Context) (took time.Duration, err error) {
+	startedAt := time.Now()
+	_, err = w.conn.Exec(ctx, "BEGIN; "+strings.TrimSuffix(strings.TrimSpace(w.sql), ";")+"; ROLLBACK", pgx.QueryExecModeSimpleProtocol)
+	took = time.Since(startedAt)
+	if err != nil && !w.conn.IsClosed() {
+		_, _ = w.conn.Exec(ctx, "ROLLBACK")
+	}
+	return took, err
+}
+
+// repeat runs the statement until untilStopped ends, or until a file has changed the schema so that it fails. It lets the last run finish.
+func (w *workloadStatement) repeat(ctx, untilStopped context.Context) {
+	defer connect.Close(w.conn)
+	for ops.Sleep(untilStopped, workloadInterval) {
+		took, err := w.run(ctx)
+		w.longest = max(w.longest, took)
+		if err != nil {
+			return
+		}
+	}
+}

@@ -1,0 +1,227 @@
+package review
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrations/review/access"
+	"github.com/dbbot/dbbot/ops/migrations/review/compare"
+	"github.com/dbbot/dbbot/ops/migrations/review/harm"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/breaking"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/locking"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
+	"github.com/dbbot/dbbot/ops/pg/script"
+	"github.com/dbbot/dbbot/ops/pg/sqltree"
+)
+
+// Result says what the files will do. Decisions and cards read Harms and Unchecked, and the full plan also shows the
+// Evidence. The zero value means that nothing was checked.
+type Result struct {
+	Harms     harm.List
+	Unchecked Unchecked
+	Evidence
+}
+
+// Evidence is what the detectors have found.
+type Evidence struct {
+	Findings    []lint.Finding         // in the order of the files, with notes and those that a comment allows
+	TracedSteps []lint.ParsedStep      // with the locks that the rehearsal observed
+	Rehearsal   rehearse.Trace         // zero if none was begun; otherwise it says itself what it has not tried
+	Facts       schema.Facts           // of the real database
+	WorkByStep  [][]lint.StatementWork // the work of each statement, after the statements before it
+
+	BreakingChanges               []breaking.Change       // see findBreakingChanges
+	LiveFailures, EarlierFailures []compare.LiveStatement // see classifyFailures
+
+	LiveCode      LiveCode
+	isNewDatabase bool
+}
+
+// Unchecked says why evidence is missing.
+type Unchecked struct {
+	DistrustReason    string // why no database got the SQL
+	NoRehearsalReason string // why no rehearsal was begun
+	IncompleteReason  string // what a rehearsal has not tried, although the files affect it
+	FactsErr          error  // why the sizes and the use of the tables are unknown
+}
+
+// Verdict returns the level of the worst harm. It is not OK if expected evidence is missing.
+func (r Result) Verdict() ops.Severity {
+	worst := max(ops.OK, r.Harms.WorstLevel())
+	if r.Unchecked.FactsErr != nil {
+		return max(worst, ops.Warning)
+	}
+
+	isIncomplete := len(r.TracedSteps) == 0 || r.Unchecked.IncompleteReason != ""
+	for step := range r.TracedSteps {
+		_, isUnchecked := r.FindUncheckedStatement(step)
+		isIncomplete = isIncomplete || isUnchecked
+	}
+	if isIncomplete {
+		return max(worst, ops.Unknown)
+	}
+	return worst
+}
+
+// ReplaceFindings lists the harms again, for a caller that knows more than the linter.
+func (r *Result) ReplaceFindings(findings []lint.Finding) {
+	r.Findings = findings
+	r.Harms = r.listHarms()
+}
+
+// WillFail reports whether PostgreSQL has shown that the files fail, in a rehearsal or by counted rows.
+func (r Result) WillFail() bool {
+	isObserved := func(h harm.Harm) bool { return h.Evidence == harm.Observed }
+	return slices.ContainsFunc(r.Harms.OfKind(harm.Fails), isObserved)
+}
+
+// MayFail also counts the linter's predictions, and failures that the scratch database may have caused.
+func (r Result) MayFail() bool {
+	isRefused := func(h harm.Harm) bool { return h.Detector == harm.Rehearsal || h.Finding.PredictsRefusal() }
+	return slices.ContainsFunc(r.Harms.OfKind(harm.Fails).WithRepeats(), isRefused)
+}
+
+// HasFailedInUse reports whether the rehearsal has shown harm to statements that PostgreSQL can still plan.
+func (r Result) HasFailedInUse() bool {
+	changesRows := r.Rehearsal.Comparison != nil && len(r.Rehearsal.Comparison.RowChanges) > 0
+	return slices.ContainsFunc(r.Harms.ListWarnings(), func(h harm.Harm) bool {
+		breaksCalls := h.Kind == harm.BreaksQueries || h.Finding.Rule == "function-dropped"
+		return breaksCalls || h.Kind == harm.ChangesAccess && changesRows
+	})
+}
+
+// findBreakingChanges returns the changes that break older code if it uses their objects. It ignores down migrations,
+// and what still works in the rehearsal.
+func (r Result) findBreakingChanges() []breaking.Change {
+	up := ops.Filter(r.TracedSteps, func(s lint.ParsedStep) bool { return !s.Step.Down })
+	changes, _ := breaking.FindChanges(ops.Map(up, func(s lint.ParsedStep) breaking.AppliedFile {
+		return breaking.AppliedFile{Name: s.Step.Migration.Name, SQL: s.Step.File().SQL}
+	}))
+	return ops.Filter(changes, func(c breaking.Change) bool {
+		report := r.Rehearsal.Comparison
+		return c.BreaksOlderCode() && (report == nil || !report.StillWorks(c.Table, c.Name))
+	})
+}
+
+// HasPassedRehearsal reports whether all statements of all files succeeded in a rehearsal.
+func (r Result) HasPassedRehearsal() bool {
+	trace := r.Rehearsal
+	wasFileSkipped := slices.ContainsFunc(trace.Steps, func(s rehearse.Step) bool { return s.RefusalReason != "" })
+	isIncomplete := trace.StopReason != "" || len(trace.Steps) < max(1, len(r.TracedSteps))
+	return trace.Failure == nil && !isIncomplete && !wasFileSkipped
+}
+
+// MayDependOnRows reports whether a statement writes, converts or queries existing rows, which could make it fail.
+// It ignores plain scans for constraints, because the linter counts the rows that conflict with those.
+func (r Result) MayDependOnRows() bool {
+	hasRows := func(key string) bool { return r.Facts.TableWithPartitions(key).RowCount() > 0 }
+	writes := func(l locking.Lock) bool { return (l.Rewrite || l.Mode == locking.RowExclusive) && hasRows(l.Relation) }
+	isFilled := func(n schema.RelationName) bool { return hasRows(r.Facts.KeyOfNameParts([]string{n.Schema, n.Name})) }
+	readsRows := func(s script.Statement) bool {
+		return s.Node.GetAlterDomainStmt() != nil ||
+			sqltree.UsesPlanner(s.Node) && slices.ContainsFunc(schema.NamesInStatements(s.Node), isFilled)
+	}
+
+	for i, work := range r.WorkByStep {
+		for n, s := range r.TracedSteps[i].Script.Statements {
+			if slices.ContainsFunc(work[n].Locks, writes) || slices.ContainsFunc(s.ExecutedStatements(), readsRows) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// MayOverwriteValues is false only if the files provably keep all existing values, whichever rows there are.
+// Filling NULL values or new columns keeps them, unless that can fire a trigger.
+func (r Result) MayOverwriteValues() bool {
+	mayOverwrite := func(work lint.StatementWork) bool { return work.MayOverwrite }
+	isUnparsed := func(step lint.ParsedStep) bool { return step.Script.ParseError != "" }
+	isFound := slices.ContainsFunc(slices.Concat(r.WorkByStep...), mayOverwrite) ||
+		slices.ContainsFunc(r.TracedSteps, isUnparsed)
+	return isFound && !r.isNewDatabase
+}
+
+// FindUncheckedStatement returns the first cast or write of a step that was neither counted nor tried on rows.
+func (r Result) FindUncheckedStatement(step int) (_ script.Statement, found bool) {
+	hasPassedOnRows := r.Rehearsal.HasRows && r.HasPassedRehearsal()
+	if hasPassedOnRows || step >= len(r.WorkByStep) {
+		return script.Statement{}, false
+	}
+
+	for i, work := range r.WorkByStep[step] {
+		if work.HasUncheckedRows {
+			return r.TracedSteps[step].Script.Statements[i], true
+		}
+	}
+	return script.Statement{}, false
+}
+
+// FindingsOfLevel excludes findings that a comment in the file allows.
+func (r Result) FindingsOfLevel(level lint.Level) []lint.Finding {
+	return ops.Filter(r.Findings, func(f lint.Finding) bool { return f.Level == level && f.AllowReason == "" })
+}
+
+func (r Result) StepFindings(step int) []lint.Finding {
+	return ops.Filter(r.Findings, func(f lint.Finding) bool { return f.Step == step })
+}
+
+// These are parts of Prisma's warnings: that existing rows may break a statement, and that something is dropped.
+var (
+	prismaRowWarnings  = []string{"A unique constraint covering ", "Made the column ", "Added the required column "}
+	prismaDropWarnings = []string{"You are about to drop the ", "would be dropped and recreated"}
+)
+
+// listUncheckedPrismaWarnings omits the warnings about existing rows if the linter has looked at these rows. It cannot
+// do so for a fork, or after statements that run other code. A rehearsal replaces all other warnings, and the linter
+// those about drops.
+func (r Result) listUncheckedPrismaWarnings(step int) []string {
+	runsUnknownCode := func(s lint.ParsedStep) bool {
+		return slices.ContainsFunc(s.Script.Statements, schema.RunsUnknownCode)
+	}
+	isUncounted := r.Unchecked.FactsErr != nil || r.Unchecked.DistrustReason != "" ||
+		slices.ContainsFunc(r.TracedSteps[:step+1], runsUnknownCode)
+
+	return ops.Filter(r.TracedSteps[step].Script.PrismaWarnings, func(warning string) bool {
+		isPart := func(part string) bool { return strings.Contains(warning, part) }
+		if slices.ContainsFunc(prismaRowWarnings, isPart) {
+			return isUncounted && !r.Rehearsal.HasPassedOnLiveRows
+		}
+		return !r.HasPassedRehearsal() && (isUncounted || !slices.ContainsFunc(prismaDropWarnings, isPart))
+	})
+}
+
+// explainIncompleteRehearsal says what the rehearsal has not tried although the migrations affect it, or returns "".
+func (r Result) explainIncompleteRehearsal() string {
+	trace := r.Rehearsal
+	reason := cmp.Or(r.Unchecked.DistrustReason, trace.StopReason, trace.UncomparedReason)
+	changesPolicy := func(f lint.Finding) bool { return f.Effect == access.ChangedPolicy }
+	skipped := slices.IndexFunc(trace.Steps, func(s rehearse.Step) bool { return s.RefusalReason != "" })
+	switch {
+	case trace.RefusalReason != "":
+		return trace.RefusalReason
+	case reason == "" && skipped >= 0 && skipped < len(r.TracedSteps):
+		name := ops.PrintableName(r.TracedSteps[skipped].Step.Migration.Name)
+		return name + " was not rehearsed. " + trace.Steps[skipped].RefusalReason
+	case reason == "" && trace.HasPassedOnLiveRows && trace.Effects == nil:
+		return "dbbot could not compare the values before and after the files."
+	case trace.Comparison == nil:
+		return reason
+	case slices.ContainsFunc(r.Findings, changesPolicy) && len(trace.Comparison.UntriedRoles) > 0:
+		return "dbbot could not try the policies as " + compare.FormatRoles(trace.Comparison.UntriedRoles) + "."
+	case len(trace.Comparison.MissingObjects) > 0:
+		missing := trace.Comparison.MissingObjects[0]
+		if others := len(trace.Comparison.MissingObjects) - 1; others > 0 {
+			missing += " and " + ops.FormatCount(others, "other object")
+		}
+		return "The copy lacks " + missing + ", so dbbot could not try all code that this change affects."
+	case len(trace.Comparison.UntriedCode) > 0 && !r.HasFailedInUse():
+		return "dbbot could not try " + ops.JoinNames(trace.Comparison.UntriedCode, len(trace.Comparison.UntriedCode)) +
+			". The code is too slow, writes too much, or cannot be read."
+	}
+	return reason
+}

@@ -1,0 +1,211 @@
+package summary
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	pg "github.com/pganalyze/pg_query_go/v6"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/pg/effects"
+	"github.com/dbbot/dbbot/ops/pg/script"
+	"github.com/dbbot/dbbot/ops/pg/sqltree"
+)
+
+// collector finds the changes of statements, and keeps each once.
+type collector struct {
+	changes []tableChange
+	seen    map[tableChange]bool
+	tables  effects.Tracker
+	rules   effects.Tracker // indexes and constraints
+	types   effects.Tracker
+}
+
+func (c *collector) addOnce(found tableChange) {
+	if !c.seen[found] {
+		c.seen[found] = true
+		c.changes = append(c.changes, found)
+	}
+}
+
+func (c *collector) addStatement(s script.Statement) {
+	if s.Node.GetTransactionStmt() != nil || s.Node.GetVariableSetStmt() != nil {
+		return
+	}
+
+	found := effects.OfTree(s.Node)
+	if s.Node.GetCallStmt() != nil || s.Node.GetSelectStmt() != nil { // it may call any function
+		found = append(found, effects.Effect{Action: effects.Unknown})
+	}
+	isDrop := func(e effects.Effect) bool { return e.Is(effects.Drop) }
+	found = append(ops.Filter(found, isDrop), slices.DeleteFunc(found, isDrop)...) // the order of ALTER TABLE
+	for _, e := range found {
+		if !e.Is(effects.Read, effects.Call) && !e.IsInline {
+			c.addEffect(s, e)
+		}
+	}
+}
+
+// addEffect skips what only completes a table that the same statements create.
+func (c *collector) addEffect(s script.Statement, e effects.Effect) {
+	found := tableChange{change: describeEffect(s, e)}
+	if e.Object != effects.EnumValue && (e.Object == effects.Table || e.Command != nil || !e.IsOfRelation()) {
+		found.table = relationName(e.Table)
+		found.isOfNewTable = c.tables.IsNew(effects.Effect{Table: e.Table})
+	}
+	found.dropsUnusedType = e.Is(effects.Drop) && e.Node.GetTypeName() != nil && !e.Cascades
+	c.track(&found, e)
+
+	completesTable := e.Command != nil || e.Object == effects.Index || e.Is(effects.Insert)
+	if !found.isOfNewTable || !completesTable || found.action < enableRowSecurity {
+		c.addOnce(found)
+	}
+}
+
+var actions = map[effects.Action]action{
+	effects.Insert:      insertRows,
+	effects.Update:      updateRows,
+	effects.Delete:      deleteRows,
+	effects.Truncate:    truncate,
+	effects.Create:      create,
+	effects.Drop:        drop,
+	effects.Rename:      rename,
+	effects.Grant:       grant,
+	effects.Revoke:      revoke,
+	effects.Retype:      changeType,
+	effects.SetNotNull:  require,
+	effects.DropNotNull: allowNull,
+	effects.DropDefault: dropDefault,
+	effects.SetDefault:  setDefault,
+}
+
+// nounsWithoutData are the objects whose removal loses no rows, unless it cascades.
+var nounsWithoutData = []string{"index", "view", "function", "procedure", "trigger", "policy", "rule", "statistics"}
+
+func describeEffect(s script.Statement, e effects.Effect) change {
+	a, isKnown := actions[e.Action]
+	if !isKnown {
+		a = alter
+	}
+	c := change{action: a, noun: nounOfTag(s.Tag), name: nameObject(e)}
+
+	switch {
+	case e.WritesRows():
+		return change{a, "table", relationName(e.Table)}
+	case e.Command == nil && !isKnown:
+		return describeOtherStatement(s)
+	case e.Object == effects.Constraint && e.Is(effects.Create):
+		noun := cmp.Or(constraintNouns[e.Node.GetConstraint().GetContype()], "constraint")
+		return change{add, noun, cmp.Or(e.Name, formatUnnamedConstraint(relationName(e.Table)))}
+	case e.Object == effects.Index && e.Is(effects.Create):
+		c.name = describeIndex(e.Node.GetIndexStmt())
+	case e.Is(effects.Grant, effects.Revoke) && e.Object == effects.Schema && e.Cascades:
+		c.noun = "whole schema"
+	case objectNouns[e.Object] != "":
+		c.noun = objectNouns[e.Object]
+	case e.Is(effects.Grant, effects.Revoke), e.IsOfRelation() && e.Is(effects.Create):
+		c.noun = objectNoun(e.Object)
+	}
+
+	switch {
+	case e.Is(effects.Rename):
+		c.name += " to " + strings.TrimPrefix(e.NewSchema+"."+e.NewName, ".")
+	case e.MayReplace:
+		c.action = replace
+	case e.Is(effects.Create) && objectNouns[e.Object] != "":
+		c.action = add
+	case e.Is(effects.Drop) && (c.noun == "constraint" || (slices.Contains(nounsWithoutData, c.noun) && !e.Cascades)):
+		c.action = dropRule
+	case e.Command.GetSubtype() == pg.AlterTableType_AT_EnableRowSecurity:
+		c.action = enableRowSecurity
+	case e.Command.GetSubtype() == pg.AlterTableType_AT_DisableRowSecurity:
+		c.action = disableRowSecurity
+	}
+	return c
+}
+
+// objectNouns has the objects that are parts of another one, which their command tag names instead.
+var objectNouns = map[pg.ObjectType]string{
+	effects.Column:     "column",
+	effects.Constraint: "constraint",
+	effects.EnumValue:  "enum value",
+}
+
+// nameObject adds the table only where people expect it.
+func nameObject(e effects.Effect) string {
+	isOfTable := e.Object == effects.Column || e.Object == effects.EnumValue
+	switch {
+	case e.Name == "":
+		return relationName(e.Table)
+	case e.Table != nil && (isOfTable || (e.Is(effects.Drop) && e.Command == nil)):
+		return relationName(e.Table) + "." + e.Name
+	}
+	return joinName(e.Schema, e.Name)
+}
+
+var constraintNouns = map[pg.ConstrType]string{
+	pg.ConstrType_CONSTR_FOREIGN: "foreign key", pg.ConstrType_CONSTR_PRIMARY: "primary key",
+	pg.ConstrType_CONSTR_UNIQUE: "unique constraint", pg.ConstrType_CONSTR_CHECK: "check",
+}
+
+func isConstraintNoun(noun string) bool {
+	return noun == "constraint" || slices.Contains(slices.Collect(maps.Values(constraintNouns)), noun)
+}
+
+func formatUnnamedConstraint(table string) string { return "to " + table }
+
+// describeOtherStatement uses the command tag.
+func describeOtherStatement(s script.Statement) change {
+	n, noun := s.Node, nounOfTag(s.Tag)
+	switch verb, _, _ := strings.Cut(s.Tag, " "); {
+	case n.GetCommentStmt() != nil:
+		return change{comment, objectNoun(n.GetCommentStmt().GetObjtype()), objectName(n.GetCommentStmt().GetObject())}
+	case len(n.GetVacuumStmt().GetRels()) == 1:
+		table := n.GetVacuumStmt().GetRels()[0].GetVacuumRelation().GetRelation()
+		return change{maintain, s.Tag, "on " + relationName(table)}
+	case n.GetDoStmt() != nil:
+		return change{action: run, noun: "DO block"}
+	case verb == "CREATE":
+		return change{action: create, noun: noun}
+	case verb == "DROP":
+		return change{action: drop, noun: strings.Replace(noun, "owned", "all that a role owns", 1)}
+	}
+	return change{action: run, noun: s.Tag + " statement"}
+}
+
+// describeIndex returns "on orders (customer_id)", which says more than the generated name of an index.
+func describeIndex(s *pg.IndexStmt) string {
+	columns := ops.Map(s.GetIndexParams(), func(p *pg.Node) string {
+		return cmp.Or(p.GetIndexElem().GetName(), "expression")
+	})
+	return "on " + relationName(s.GetRelation()) + " (" + strings.Join(columns, ", ") + ")"
+}
+
+// nounOfTag returns "materialized view" for "DROP MATERIALIZED VIEW".
+func nounOfTag(tag string) string {
+	_, noun, _ := strings.Cut(tag, " ")
+	return strings.ToLower(noun)
+}
+
+func objectNoun(kind pg.ObjectType) string {
+	if kind == pg.ObjectType_OBJECT_MATVIEW {
+		return "materialized view"
+	}
+	return strings.ToLower(strings.ReplaceAll(strings.TrimPrefix(kind.String(), "OBJECT_"), "_", " "))
+}
+
+func objectName(n *pg.Node) string {
+	return joinName(append(sqltree.NameParts(n), sqltree.StringValues(n.GetObjectWithArgs().GetObjname())...)...)
+}
+
+func relationName(r *pg.RangeVar) string { return joinName(r.GetSchemaname(), r.GetRelname()) }
+
+// joinName leaves out the schema "public", which people expect anyway.
+func joinName(parts ...string) string {
+	if len(parts) > 1 && (parts[0] == "public" || parts[0] == "") {
+		parts = parts[1:]
+	}
+	return strings.Join(parts, ".")
+}

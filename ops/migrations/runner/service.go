@@ -1,0 +1,223 @@
+// Package runner runs migrations and other changes on the configured databases, for Slack and for terminals.
+// Read service.go first.
+//
+// Most of its tests are in cmd/dbbot/services.
+package runner
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/jackc/pgerrcode"
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/history"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint"
+	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
+	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/pg/scratchserver"
+	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+)
+
+type Database struct {
+	URL        ops.Secret // of the role that owns the schema
+	URLSetting string     // the name of the setting with URL
+	MonitorURL ops.Secret // of the role that sees all sessions
+	RestoreURL ops.Secret // leads to copies of the database on its own server
+	Room       RoomChecker
+	Tool       planner.Tool
+	Table      string            // the tool's history table, as schema.name; if empty, dbbot finds it as the tool does
+	Rehearsal  *rehearse.Options // nil if no rehearsal is configured
+	// ReadCopyPassword returns the password of a role in a copy at the provider, or an empty one if the copy has the live one. It is nil if
+	// the provider never gives copies other passwords.
+	ReadCopyPassword func(ctx context.Context, copyName, database, role string) (ops.Secret, error)
+
+	CreatesRecordOnlyInRuns bool // see apply.Options
+}
+
+type Service struct {
+	databases   map[string]Database // by name
+	rehearser   *rehearse.Rehearser
+	requests    RunningRequests
+	runsOnlySQL bool
+}
+
+// New returns a service that connects to nothing yet. requests may be nil if it runs no request.
+func New(databases map[string]Database, rehearser *rehearse.Rehearser, requests RunningRequests) Service {
+	return Service{databases: databases, rehearser: rehearser, requests: requests}
+}
+
+// ForStatements returns a service for SQL that belongs to no migration tool.
+func (s Service) ForStatements() Service {
+	s.runsOnlySQL = true
+	return s
+}
+
+// ConnectionOptions returns the connection settings of a database. The request's id is 0 if the connection is only for reading.
+func (s Service) ConnectionOptions(database string, r approval.Request) apply.Options {
+	d := s.databases[database]
+	o := apply.Options{
+		Alias: database, URL: d.URL, Setting: d.URLSetting, Tool: d.Tool, Table: d.Table, Request: int64(r.ID), RequestedAt: r.RequestedAt,
+		CreatesRecordOnlyInRuns: d.CreatesRecordOnlyInRuns,
+	}
+	if d.Tool == "" {
+		o.Tool = planner.NoTool
+	}
+	if s.runsOnlySQL {
+		o.HistoryOfTool = o.HistoryTable()
+		o.Tool, o.Table = planner.NoTool, ""
+	}
+	return o
+}
+
+func (s Service) ReadHistory(ctx context.Context, database string) (apply.Server, planner.History, error) {
+	session := s.NewSession(database)
+	defer session.Close()
+	return session.ReadHistory(ctx)
+}
+
+// ReadStatements returns the rows of Supabase's history, with the statements of these versions.
+func (s Service) ReadStatements(ctx context.Context, database string, versions []string) ([]planner.HistoryRow, error) {
+	conn, err := apply.Open(ctx, s.ConnectionOptions(database, approval.Request{}))
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	return conn.ReadStatements(ctx, versions)
+}
+
+func (s Service) RunReadOnly(ctx context.Context, database string, read edit.TxFunc) (apply.Server, error) {
+	session := s.NewSession(database)
+	defer session.Close()
+	return session.RunReadOnly(ctx, read)
+}
+
+// ConnectToCopy connects to a copy of a database. Without a host, the copy has the given name and is on the same server.
+// With a host, a provider has created the copy there, under the original name.
+func (s Service) ConnectToCopy(ctx context.Context, database, copyName, copyHostOrEmpty string) (edit.CopyConnection, error) {
+	d := s.databases[database]
+	o := connect.Options{URL: d.RestoreURL, Database: copyName, DisplayName: database, URLSetting: "restore_url", Application: "dbbot"}
+	var passwordErr error
+	if copyHostOrEmpty != "" {
+		o.URL, o.URLSetting = d.URL, d.URLSetting
+		o.Database, o.Host = "", copyHostOrEmpty
+		address, fault := connect.ParseAddress(d.URL)
+		if d.ReadCopyPassword != nil && fault == nil { // connect.Open explains a fault in the URL
+			o.Password, passwordErr = d.ReadCopyPassword(ctx, copyName, address.Database, address.User)
+		}
+	}
+	conn, err := connect.Open(ctx, o)
+	refusal, isRefused := errors.AsType[*pgconn.PgError](err)
+	if copyHostOrEmpty != "" && isRefused && refusal.Code == pgerrcode.InvalidPassword {
+		err = &ops.Error{
+			Message: "The copy " + ops.PrintableName(copyName) + " refuses the password of the live database.",
+			Hint: "Copies can have other passwords. Do not change the live password. " +
+				ops.ErrorMessage(passwordErr, "Open the copy in the provider's console."),
+			Cause: err,
+		}
+	}
+
+	table := s.ConnectionOptions(database, approval.Request{}).HistoryTable()
+	return edit.CopyConnection{Conn: conn, History: table}, err
+}
+
+// ReadHistoryOfCopy reads which migrations the database had at the time of a copy.
+func (s Service) ReadHistoryOfCopy(
+	ctx context.Context, database string, copied edit.CopyConnection,
+) (planner.History, error) {
+	d := s.databases[database]
+	reading, err := history.NewSource(d.Tool, copied.History, database, d.URL).Read(ctx, copied.Conn)
+	return reading.History, err
+}
+
+// FindLosses finds what the database lacks of a copy. ConnectToCopy explains the name and the host, and
+// edit.CopyConnection the last file node.
+func (s Service) FindLosses(
+	ctx context.Context, database, copyName, copyHost string, lastFileNode int64, scope edit.Scope,
+) (losses edit.Losses, _ error) {
+	source, err := s.ConnectToCopy(ctx, database, copyName, copyHost)
+	if err != nil {
+		return losses, err
+	}
+	defer source.Close(context.WithoutCancel(ctx))
+
+	source.LastFileNode = lastFileNode
+	_, err = s.RunReadOnly(ctx, database, edit.StoreResult(&losses, source.FindLosses(scope)))
+	return losses, err
+}
+
+// DropExpiredUndoTables drops the tables with old rows that are kept for a week, so that people can undo a change.
+func (s Service) DropExpiredUndoTables(ctx context.Context, database string, now time.Time) error {
+	conn, err := s.connectForUndoTables(ctx, database)
+	if err != nil {
+		return err
+	}
+	defer connect.Close(conn)
+	return edit.DropExpiredUndoTables(ctx, conn, now)
+}
+
+// RenewUndoReaders follows revoked privileges. It returns how many tables it has changed.
+func (s Service) RenewUndoReaders(ctx context.Context, database string) (int, error) {
+	conn, err := s.connectForUndoTables(ctx, database)
+	if err != nil {
+		return 0, err
+	}
+	defer connect.Close(conn)
+	return edit.RenewUndoReaders(ctx, conn)
+}
+
+func (s Service) connectForUndoTables(ctx context.Context, database string) (*pgx.Conn, error) {
+	o := s.ConnectionOptions(database, approval.Request{})
+	options := connect.Options{URL: o.URL, DisplayName: database, URLSetting: o.Setting, Application: "dbbot"}
+	return connect.Open(ctx, options)
+}
+
+// InspectOrphanedRun ends the sessions of a run whose process has died, and finds out how far the run got.
+func (s Service) InspectOrphanedRun(ctx context.Context, database string, r approval.Request, steps int) (apply.OrphanedRun, error) {
+	return apply.EndAndInspectOrphanedRun(ctx, s.ConnectionOptions(database, r), steps)
+}
+
+func (s Service) CanRehearse(database string) bool { return s.databases[database].Rehearsal != nil }
+
+func (s Service) CanRehearseOnRows(database string) bool {
+	return s.CanRehearse(database) && s.databases[database].Rehearsal.Rows != nil
+}
+
+// CanRehearseOnBackup reports whether RehearseOnRows can try merged files whose tables are too large for a fresh copy.
+func (s Service) CanRehearseOnBackup(database string) bool {
+	return s.CanRehearse(database) && s.databases[database].Rehearsal.Backups != nil
+}
+
+// NeedsBackup reports whether merged steps use such tables. It requires CanRehearseOnBackup.
+func (s Service) NeedsBackup(ctx context.Context, database string, steps []lint.ParsedStep) (bool, error) {
+	return s.rehearser.NeedsBackup(ctx, *s.databases[database].Rehearsal, steps)
+}
+
+// ChooseRehearsalServer requires CanRehearse.
+func (s Service) ChooseRehearsalServer(ctx context.Context, database string) (scratchserver.Choice, error) {
+	return s.rehearser.ChooseServer(ctx, *s.databases[database].Rehearsal)
+}
+
+// RehearseOnRows returns when the rehearsal has ended, which can take minutes. current is the present state of the database's migrations.
+func (s Service) RehearseOnRows(ctx context.Context, database string, current planner.Status, steps []lint.ParsedStep) rehearse.Trace {
+	return s.rehearser.RehearseOnRows(ctx, *s.databases[database].Rehearsal, current, steps)
+}
+
+// RemoveOrphanedRehearsals returns when the scratch databases of dead processes are dropped. It requires CanRehearse.
+func (s Service) RemoveOrphanedRehearsals(ctx context.Context, database string) error {
+	return rehearse.RemoveOrphanedDatabases(ctx, *s.databases[database].Rehearsal)
+}
+
+// FindAndDropOrphaned returns the scratch databases that dead processes have left on the server for rehearsals.
+func (s Service) FindAndDropOrphaned(ctx context.Context, database string) ([]rehearse.OrphanedDatabase, error) {
+	if !s.CanRehearse(database) {
+		return nil, nil
+	}
+	return s.rehearser.FindAndDropOrphanedDatabases(ctx, *s.databases[database].Rehearsal)
+}

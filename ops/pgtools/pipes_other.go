@@ -1,8 +1,0 @@
-//go:build !linux
-
-package pgtools
-
-import "os"
-
-// newStdoutPipe returns an ordinary pipe, because these systems cannot change its size.
-func newStdoutPipe() (ours, theirs *os.File, err error) { return os.Pipe() }

@@ -1,0 +1,154 @@
+package edit
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/pg/sqltree"
+)
+
+// readTablesSQL selects the tables that this transaction has locked for reading. After EXPLAIN, these are the tables
+// that a statement reads, also through views. Its own table has a stronger lock, unless it reads that a second time.
+const readTablesSQL = `SELECT relation FROM pg_catalog.pg_locks
+	WHERE pid = pg_catalog.pg_backend_pid() AND locktype = 'relation' AND mode = 'AccessShareLock'`
+
+// checkIndependentRows refuses a statement if one batch could change which rows a later one matches, or what they get.
+// It adds the tables that change too, and the triggers, to the preview.
+func (s Statement) checkIndependentRows(
+	ctx context.Context, c *catalog, p *BatchPreview,
+) (b batchedStatement, _ error) {
+	if err := s.split().checkCondition(ctx, c.conn); err != nil {
+		return b, err
+	}
+	// The first plan of a session also locks the parents of partitions, while it fills PostgreSQL's cache.
+	explainSQL := "EXPLAIN " + s.SQL + "\n"
+	err := connect.ExecScript(ctx, c.conn, "SAVEPOINT first_plan", explainSQL, "ROLLBACK TO first_plan", explainSQL)
+	if err != nil {
+		return b, err
+	}
+	locks, _ := c.conn.Query(ctx, readTablesSQL) // CollectRows has its error
+	read, err := pgx.CollectRows(locks, pgx.RowTo[uint32])
+	if err != nil {
+		return b, err
+	}
+
+	if b, err = s.prepareBatches(ctx, c); err != nil {
+		return b, err
+	}
+	events, _, err := s.listEvents(ctx, c)
+	if err != nil {
+		return b, err
+	}
+	search, err := searchTriggers(ctx, c, events, s.SQL)
+	if err != nil {
+		return b, err
+	}
+	readByCode, err := b.listTablesReadByCode(ctx, c, events[0])
+	if err != nil {
+		return b, err
+	}
+
+	p.Triggers = ops.SortedUnique(search.names)
+	p.TriggerEffect = search.unsavedEffect()
+	p.addRelatedTables(events)
+	if reason := b.findWayBack(events, search); reason != "" {
+		return b, dependentBatchesError(reason, "")
+	}
+
+	read = append(read, readByCode...)
+	written := ops.Map(events, func(e tableEvent) *table { return e.table })
+	for _, t := range slices.AppendSeq(written, maps.Keys(search.written)) {
+		if ops.ContainsAny(read, t.Parts) {
+			reason := "It reads other rows of " + ops.PrintableName(t.BareName) + ", which it also changes."
+			return b, dependentBatchesError(reason, "Store what it needs in a table of its own, and join that table.")
+		}
+	}
+	return b, b.checkKeyStaysInBatches()
+}
+
+func dependentBatchesError(reason, hint string) error {
+	const message = "This changes too many rows for one transaction, and its result would depend on the batches. "
+	return &ops.Error{
+		Message: message + reason,
+		Hint:    strings.TrimSpace(hint + " Up to 100,000 rows, or in a migration, it runs as one statement."),
+	}
+}
+
+func (b batchedStatement) checkKeyStaysInBatches() error {
+	for _, name := range b.table.KeyColumns {
+		followsOtherColumns := b.setColumns != nil && b.table.findColumn(name).IsGenerated
+		if slices.Contains(b.setColumns, name) || followsOtherColumns {
+			return dependentBatchesError("It may change the key column "+ops.PrintableName(name)+".", "")
+		}
+	}
+	return nil
+}
+
+// findWayBack says how a trigger, a rule or a foreign key leads back to the statement's table. It may return "".
+func (b batchedStatement) findWayBack(events []tableEvent, search *triggerSearch) string {
+	name := ops.PrintableName(b.table.BareName)
+	if slices.ContainsFunc(b.table.Triggers, func(t trigger) bool { return t.Function == 0 && t.runsFor(events[0]) }) {
+		return "A rule of " + name + " rewrites it."
+	}
+	for written := range search.written {
+		if written.RootOID == b.table.RootOID {
+			return "A trigger or function writes to " + name + " too."
+		}
+	}
+
+	for _, event := range events {
+		isOwn := func(f foreignKey) bool { return f.Child == b.table.OID }
+		for _, f := range ops.Filter(event.table.ReferredBy, isOwn) {
+			changesCondition := !f.OnDelete.cascades() && ops.ContainsAny(sqltree.ReferencedColumns(b.where), f.Columns)
+			switch {
+			case event.kinds == deletes && (f.OnDelete.refuses() || changesCondition),
+				event.kinds == updates && ops.ContainsAny(event.columns, f.ParentColumns):
+				column := ops.PrintableName(f.Columns[0])
+				return "Rows of " + name + " refer to the changed rows, through " + column + "."
+			}
+		}
+	}
+	return ""
+}
+
+// viewTablesSQL selects the relations $1, and those that views among them read.
+const viewTablesSQL = `WITH RECURSIVE found (oid) AS (
+		SELECT pg_catalog.unnest($1::bigint[]::oid[])
+		UNION
+		SELECT refobjid FROM found JOIN pg_catalog.pg_class c USING (oid)
+		JOIN pg_catalog.pg_rewrite r ON ev_class = c.oid AND relkind = 'v'
+		JOIN pg_catalog.pg_depend ON classid = 'pg_catalog.pg_rewrite'::regclass AND objid = r.oid)
+	SELECT ARRAY(TABLE found)`
+
+// listTablesReadByCode follows the code that gives the rows their values: called functions, and BEFORE triggers.
+func (b batchedStatement) listTablesReadByCode(
+	ctx context.Context, c *catalog, own tableEvent,
+) (oids []uint32, _ error) {
+	search := newTriggerSearch(c)
+	search.followsReads = true
+	before := ops.Filter(b.table.Triggers, func(t trigger) bool { return t.RunsBefore && t.runsFor(own) })
+	if err := search.visitFunctions(ctx, ops.Map(before, func(t trigger) int64 { return t.Function })); err != nil {
+		return nil, err
+	}
+	if err := search.visitStatement(ctx, b.sql); err != nil || len(search.read) == 0 {
+		return nil, err
+	}
+	err := c.conn.QueryRow(ctx, viewTablesSQL, search.read).Scan(&oids)
+	return oids, err
+}
+
+func (b *BatchPreview) addRelatedTables(events []tableEvent) {
+	for i, event := range events {
+		if event.kinds == deletes {
+			b.DeletedTables = ops.AppendNew(b.DeletedTables, event.table.Name)
+		} else if i > 0 {
+			b.ClearedTables = ops.AppendNew(b.ClearedTables, event.table.Name)
+		}
+	}
+}

@@ -1,0 +1,118 @@
+package edit
+
+import (
+	"fmt"
+	"strings"
+
+	pg "github.com/pganalyze/pg_query_go/v6"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/pg/sqltree"
+)
+
+// splitText returns the statement's text before its WHERE, and its condition. It omits RETURNING. Batches run this text
+// and not a printed syntax tree, because people have approved it.
+func (s statementParts) splitText() (head, condition string) {
+	tokens, _ := pg.Scan(s.sql) // the statement has been parsed
+	end := len(s.sql)
+	depth := 0
+	var where *pg.ScanToken
+	for _, token := range tokens.GetTokens() {
+		switch kind := token.GetToken(); {
+		case kind == pg.Token_ASCII_40:
+			depth++
+		case kind == pg.Token_ASCII_41:
+			depth--
+		case depth == 0 && kind == pg.Token_WHERE && where == nil:
+			where = token
+		case depth == 0 && kind == pg.Token_RETURNING:
+			end = min(end, int(token.GetStart()))
+		}
+	}
+
+	if s.where == nil {
+		return s.sql[:end] + "\n", "true"
+	}
+	return s.sql[:where.GetStart()], "(" + s.sql[where.GetEnd():end] + "\n)"
+}
+
+// aliasSQL is the name by which the statement refers to its table.
+func (s statementParts) aliasSQL() string { return connect.QuoteIdent(relationAlias(s.relation)) }
+
+// compareKeySQL returns a condition that compares columns of the key with their values in a stored key.
+func (b batchedStatement) compareKeySQL(columns []string, operator string, key rowValues) string {
+	if key == nil || len(columns) == 0 {
+		return "true"
+	}
+
+	names := joinWithCommas(columns, func(name string) string { return b.aliasSQL() + "." + connect.QuoteIdent(name) })
+	values := joinWithCommas(columns, func(name string) string {
+		return ops.QuoteLiteral(*key[name]) + "::" + b.table.findColumn(name).Type
+	})
+	return fmt.Sprintf("(%s) %s (%s)", names, operator, values)
+}
+
+// rangeSQL returns the condition of the keys above after, up to last. PostgreSQL estimates and ends a comparison of
+// several columns only by the first one, so the condition names the first column that differs on its own.
+func (b batchedStatement) rangeSQL(after, last rowValues) string {
+	key := b.table.KeyColumns
+	equal := 0
+	for equal < len(key)-1 && len(last.differingColumns(after, key[equal:equal+1])) == 0 {
+		equal++
+	}
+
+	conditions := []string{b.compareKeySQL(key[equal:], ">", after), b.compareKeySQL(key[equal:], "<=", last)}
+	for i := range equal {
+		conditions = append(conditions, b.compareKeySQL(key[i:i+1], "=", last))
+	}
+	if first := key[equal : equal+1]; equal < len(key)-1 {
+		conditions = append(conditions, b.compareKeySQL(first, ">=", after), b.compareKeySQL(first, "<=", last))
+	}
+	return strings.Join(conditions, " AND ")
+}
+
+// rangeEndSQL returns a query for the key that ends the next range of this size. It has no row for the last range.
+func (b batchedStatement) rangeEndSQL(after, end rowValues, size int64) string {
+	const endSQL = `SELECT %[1]s
+		FROM (SELECT %[2]s FROM %[3]s %[4]s WHERE %[5]s ORDER BY %[2]s OFFSET %[6]d LIMIT 1) %[4]s
+		WHERE %[7]s`
+	key := b.table.KeyColumns
+	return connect.MarkOwnQuery(fmt.Sprintf(endSQL,
+		b.table.objectSQL(relationAlias(b.relation), key), joinWithCommas(key, connect.QuoteIdent), b.table.Name,
+		b.aliasSQL(), b.compareKeySQL(key, ">", after), size-1, b.compareKeySQL(key, "<", end)))
+}
+
+// batchSQL changes a range and stores the position. It does neither, and has no row, if the position or the table is
+// not as expected. It takes the digest, the request, the number of batches, the definition and the last key.
+const batchSQL = `WITH /* dbbot */ dbbot_position AS (
+	SELECT FROM %[1]s p, %[2]s
+	WHERE digest = $1 AND request = $2 AND batches = $3 AND table_marks <@ live.marks AND live.definition = $4
+	FOR UPDATE OF p),
+dbbot_changed AS (
+%[3]s WHERE %[4]s AND %[5]s AND EXISTS (TABLE dbbot_position) RETURNING 1)
+UPDATE %[1]s p
+SET batches = batches + 1, changed_rows = changed_rows + (SELECT pg_catalog.count(*) FROM dbbot_changed), last_key = $5
+WHERE digest = $1 AND EXISTS (TABLE dbbot_position)
+RETURNING pg_catalog.to_jsonb(p)`
+
+func (b batchedStatement) buildBatchSQL(after, last rowValues) string {
+	head, condition := b.splitText()
+	return fmt.Sprintf(batchSQL, b.positions, b.tableStateSQL(), head, condition, b.rangeSQL(after, last))
+}
+
+// countMatchesSQL returns a query for the number of rows that the statement would change. sourceSQL is a FROM item with
+// rows of the table, under the statement's name for it. endSQL follows the condition.
+func (b batchedStatement) countMatchesSQL(sourceSQL, endSQL string) string {
+	_, condition := b.splitText()
+	if len(b.from) > 0 {
+		condition = "EXISTS (" + sqltree.SelectSQL(sqltree.NullNode(), b.from, nil) + " WHERE " + condition + ")"
+	}
+
+	withAndSelect := strings.TrimSuffix(sqltree.Deparse(withClauseNode(b.with)), ";")
+	const countSQL = "%s pg_catalog.count(*) FROM (SELECT FROM %s WHERE %s %s) matching"
+	return connect.MarkOwnQuery(fmt.Sprintf(countSQL, withAndSelect, sourceSQL, condition, endSQL))
+}
+
+// sourceSQL returns the table as a FROM item.
+func (b batchedStatement) sourceSQL() string { return b.table.Name + " " + b.aliasSQL() }

@@ -1,0 +1,111 @@
+package edit
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops"
+)
+
+// saveWantedRows puts the planned rows into the undo table, with their current values in was and the wanted ones in
+// became.
+func (s savedWrite) saveWantedRows(ctx context.Context) error {
+	s.catalog.progress.beginPhase(readingPhase, SumChangedRows(s.preview.Tables))
+
+	for _, t := range s.tables {
+		for page := range splitIntoPages(t.rowsInOrder(), pageRows) {
+			if err := s.savePage(ctx, t, page); err != nil {
+				return err
+			}
+			s.catalog.progress.addRows(len(page))
+		}
+
+		if err := s.lockAndSaveExistingRows(ctx, t); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// savedColumnNames are the columns of the undo table that buildPageQuery selects.
+var savedColumnNames = []string{"relation", "kind", "key", "became"}
+
+// savePage streams rows from a copy, so their size does not matter. Those of an undo table stay on the server.
+func (s savedWrite) savePage(ctx context.Context, t *tablePlan, page []wantedRow) (err error) {
+	live := s.catalog.conn
+	addresses := listAddresses(page)
+
+	var savedRows int64
+	if t.source.conn == live {
+		sql, args := t.buildPageQuery(page, "jsonb")
+		sql = fmt.Sprintf("INSERT INTO %s (%s) %s", s.undoTable, strings.Join(savedColumnNames, ", "), sql)
+		savedRows, err = byLookups.exec(ctx, live, sql, args...)
+	} else {
+		sql, args := t.buildPageQuery(page, "text")
+		rows := byLookups.query(ctx, t.source.conn, sql, args...)
+		defer rows.Close()
+
+		savedRows, err = live.CopyFrom(ctx, pgx.Identifier{undoSchema, s.undoTable.tableName()}, savedColumnNames, rows)
+		if rows.Err() != nil { // it says more than the refusal of the COPY
+			err = rows.Err()
+		}
+	}
+
+	if err != nil {
+		return err
+	}
+	return checkAllRowsFound(int(savedRows), addresses)
+}
+
+// buildPageQuery selects the columns of savedColumnNames from the source. Each row has only the values of its group.
+func (t *tablePlan) buildPageQuery(page []wantedRow, objectType string) (sql string, args []any) {
+	var groups []*writeGroup
+	groupNumbers := make([]int32, len(page))
+	for i, row := range page {
+		groups = ops.AppendNew(groups, row.writeGroup)
+		groupNumbers[i] = int32(slices.Index(groups, row.writeGroup))
+	}
+
+	var kindSQL, valuesSQL strings.Builder
+	for number, group := range groups {
+		objectSQL := "NULL"
+		if group.kind != deletes {
+			objectSQL = t.source.objectSQL(group.columns)
+		}
+		fmt.Fprintf(&kindSQL, " WHEN %d THEN %d", number, group.kind)
+		fmt.Fprintf(&valuesSQL, " WHEN %d THEN %s", number, objectSQL)
+	}
+
+	const pageSQL = `SELECT %[1]s::text, CASE ($3::int[])[given.place] %[2]s END,
+			%[3]s::%[4]s, (CASE ($3::int[])[given.place] %[5]s END)::%[4]s
+		FROM %[6]s
+		ORDER BY given.place`
+	sql = fmt.Sprintf(pageSQL, ops.QuoteLiteral(t.table.Name), kindSQL.String(), t.source.objectSQL(t.table.KeyColumns),
+		objectType, valuesSQL.String(), rowsAtAddressesSQL(t.source.name))
+	return sql, append(encodeAddresses(listAddresses(page)), groupNumbers)
+}
+
+// saveExistingRowsSQL adds the current values to the saved rows. An updated row keeps those that the source lacks.
+const saveExistingRowsSQL = `UPDATE %s k SET (was, became) = (
+		SELECT live.was, live.was || k.became
+		FROM (SELECT %s AS was FROM %s t WHERE %s OFFSET 0 FOR UPDATE) live)
+	WHERE %s`
+
+func (s savedWrite) lockAndSaveExistingRows(ctx context.Context, t *tablePlan) error {
+	if t.kinds()&(deletes|updates) == 0 {
+		return nil
+	}
+
+	sql := fmt.Sprintf(saveExistingRowsSQL, s.undoTable, t.table.rowSQL(), t.table.Name, t.table.hasKeySQL(),
+		s.isPlannedSQL(t.table, deletes|updates))
+	return byLookups.runScript(ctx, s.catalog.conn, sql)
+}
+
+// isPlannedSQL returns a condition: this write has saved the row of the undo table, for one of some kinds of write.
+func (s savedWrite) isPlannedSQL(t *table, kinds writeKinds) string {
+	return fmt.Sprintf("relation = %s AND n > %d AND kind & %d <> 0", ops.QuoteLiteral(t.Name), s.earlierRows, kinds)
+}

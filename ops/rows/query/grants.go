@@ -1,0 +1,134 @@
+package query
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/pg/catalog/ownership"
+	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/pg/sqltree"
+)
+
+// Grants are the statements after which the login for queries can read exactly the columns that are not hidden.
+// Requests store them.
+type Grants struct {
+	Role       string
+	Statements []string
+	Granted    []string // as table.column
+	Revoked    []string // as table.column
+	Hidden     []string // as table.column; only of the tables that the statements change
+
+	SystemID, NeonTimeline, DatabaseName string `json:"-"` // where they were planned
+}
+
+const grantTimeout = 30 * time.Second
+
+// grantableTablesSQL selects the tables of the current role's application, for the role $1.
+// Views are left out, because they can show hidden columns.
+const grantableTablesSQL = `
+WITH reader AS (SELECT quote_ident($1)::regrole::oid AS oid),
+wanted AS (
+  SELECT c.oid, false AS is_in_path FROM pg_class c
+  WHERE c.relkind IN ('r', 'p') AND NOT c.relispartition AND pg_has_role(c.relowner, 'USAGE')
+    AND c.oid IN (` + ownership.RelationsSQL + `))
+`
+
+// PlanGrants compares the grants with the tables. It only reads. Errors are *ops.Error.
+func (s *Service) PlanGrants(ctx context.Context, database string) (grants Grants, _ error) {
+	d := s.databases[database]
+	if _, fault := connect.ParseAddress(d.URL); fault != nil {
+		return Grants{}, fault.ErrorFor("The query_url of " + ops.PrintableName(database))
+	}
+
+	err := d.withGrantableTables(ctx, pgx.ReadOnly, func(ctx context.Context, tx pgx.Tx, tables []Table) error {
+		grants.Role = d.roleName()
+		for _, table := range tables {
+			grants.addTable(table)
+		}
+
+		const identitySQL = "SELECT system_identifier::text, " + connect.NeonTimelineSQL + ", current_database()::text FROM pg_control_system()"
+		return tx.QueryRow(ctx, identitySQL).Scan(&grants.SystemID, &grants.NeonTimeline, &grants.DatabaseName)
+	})
+	return grants, err
+}
+
+// ApplyGrants runs all statements in one transaction. Errors are *ops.Error.
+func (s *Service) ApplyGrants(ctx context.Context, database string, grants Grants) error {
+	return s.databases[database].withGrantableTables(ctx, pgx.ReadWrite, func(ctx context.Context, tx pgx.Tx, _ []Table) error {
+		return connect.ExecScript(ctx, tx.Conn(), grants.Statements...)
+	})
+}
+
+// withGrantableTables calls run in a transaction of the tables' owner.
+func (d Database) withGrantableTables(ctx context.Context, mode pgx.TxAccessMode, run func(context.Context, pgx.Tx, []Table) error) error {
+	if d.OwnerURL == "" {
+		return &ops.Error{
+			Message: "dbbot cannot grant columns of " + ops.PrintableName(d.Name) + ", because it has no login of their owner.",
+			Hint:    "Ask dbbot's operator to set migrate_url.",
+		}
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, grantTimeout)
+	defer cancel()
+	options := connect.Options{URL: d.OwnerURL, DisplayName: d.Name, URLSetting: "migrate_url", Application: "dbbot"}
+	conn, err := connect.Open(ctx, options)
+	if err != nil {
+		return err
+	}
+	defer connect.Close(conn)
+
+	err = pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{AccessMode: mode}, func(tx pgx.Tx) error {
+		if err := connect.ExecScript(ctx, conn, connect.CatalogSettingsSQL, fmt.Sprint("SET LOCAL lock_timeout = ", lockTimeout.Milliseconds())); err != nil {
+			return err
+		}
+		tables, err := d.readTables(ctx, conn, grantableTablesSQL, d.roleName())
+		if err != nil {
+			return err
+		}
+		return run(ctx, tx, tables)
+	})
+	if err != nil {
+		return options.ExplainError(err)
+	}
+	return nil
+}
+
+// addTable replaces a grant on the whole table by grants on columns, because it would include every future column.
+func (g *Grants) addTable(table Table) {
+	role := sqltree.QuoteIdentifier(g.Role)
+	toRevoke := table.selectColumns(func(c TableColumn) bool { return c.IsHidden && (c.HasGrant || table.HasTableGrant) })
+	toGrant := table.selectColumns(func(c TableColumn) bool { return !c.IsHidden && (!c.IsReadable || table.HasTableGrant) })
+	needsSchema := !table.CanUseSchema && len(table.HiddenColumns()) < len(table.Columns)
+	if len(toRevoke)+len(toGrant) == 0 && !needsSchema {
+		return
+	}
+
+	useSchema := fmt.Sprintf("GRANT USAGE ON SCHEMA %s TO %s;", sqltree.QuoteIdentifier(table.Schema), role)
+	if needsSchema && !slices.Contains(g.Statements, useSchema) {
+		g.Statements = append(g.Statements, useSchema)
+	}
+	if table.HasTableGrant {
+		g.Statements = append(g.Statements, fmt.Sprintf("REVOKE SELECT ON %s FROM %s;", table.sqlName(), role))
+	} else if len(toRevoke) > 0 {
+		const format = "REVOKE SELECT (%s) ON %s FROM %s;"
+		g.Statements = append(g.Statements, fmt.Sprintf(format, sqltree.QuoteIdentifiers(toRevoke), table.sqlName(), role))
+	}
+	if len(toGrant) > 0 {
+		const format = "GRANT SELECT (%s) ON %s TO %s;"
+		g.Statements = append(g.Statements, fmt.Sprintf(format, sqltree.QuoteIdentifiers(toGrant), table.sqlName(), role))
+	}
+
+	g.Granted = append(g.Granted, table.Qualify(toGrant)...)
+	g.Revoked = append(g.Revoked, table.Qualify(toRevoke)...)
+	g.Hidden = append(g.Hidden, table.Qualify(table.HiddenColumns())...)
+}
+
+// Qualify puts the table's name before the names of columns.
+func (t Table) Qualify(columns []string) []string {
+	return ops.Map(columns, func(column string) string { return t.DisplayName() + "." + column })
+}

@@ -1,0 +1,75 @@
+package query
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/pg/toolhistory"
+)
+
+// ColumnSet identifies columns by their numbers, so that a renamed column is the same one.
+type ColumnSet map[columnID]bool
+
+type columnID struct {
+	table  uint32
+	number int
+}
+
+// ListColumns returns the columns that dbbot could grant. Errors are *ops.Error.
+func (s *Service) ListColumns(ctx context.Context, database string) (ColumnSet, error) {
+	columns := ColumnSet{}
+	err := s.databases[database].withGrantableTables(ctx, pgx.ReadOnly, func(_ context.Context, _ pgx.Tx, tables []Table) error {
+		for _, table := range tables {
+			for _, column := range table.Columns {
+				columns[columnID{table.OID, column.Number}] = true
+			}
+		}
+		return nil
+	})
+	return columns, err
+}
+
+// GrantNewColumns grants the columns that are neither old nor hidden. An old column stays closed, even if it was hidden and
+// has got another name. So does a new column with the name of a hidden one, because it may be a copy. Errors are *ops.Error.
+func (s *Service) GrantNewColumns(ctx context.Context, database string, old ColumnSet) (grants Grants, _ error) {
+	d := s.databases[database]
+	err := d.withGrantableTables(ctx, pgx.ReadWrite, func(ctx context.Context, tx pgx.Tx, tables []Table) error {
+		grants.Role = d.roleName()
+		hiddenNames := d.collectHiddenNames(tables)
+		for _, table := range tables {
+			isNew := func(c TableColumn) bool { return !old[columnID{table.OID, c.Number}] }
+			staysClosed := func(c TableColumn) bool {
+				if isNew(c) {
+					return !c.IsHidden && hiddenNames[strings.ToLower(c.Name)]
+				}
+				return !c.IsReadable
+			}
+			isHistory := toolhistory.IsHistory(table.Schema, table.Name, d.History)
+			if slices.ContainsFunc(table.Columns, isNew) && !isHistory {
+				table.Columns = slices.DeleteFunc(table.Columns, staysClosed)
+				grants.addTable(table)
+			}
+		}
+		return connect.ExecScript(ctx, tx.Conn(), grants.Statements...)
+	})
+	return grants, err
+}
+
+// collectHiddenNames returns the names of hidden columns in lower case. It includes those of the configuration, because a
+// migration may have dropped the column that it has copied. It omits a name such as id, which would close every table.
+func (d Database) collectHiddenNames(tables []Table) map[string]bool {
+	names := map[string]bool{}
+	for _, pattern := range d.Hide {
+		names[strings.ToLower(pattern.Column)] = true
+	}
+	for _, table := range tables {
+		for _, name := range table.selectColumns(func(c TableColumn) bool { return c.IsHidden && !c.hasOrdinaryName }) {
+			names[strings.ToLower(name)] = true
+		}
+	}
+	return names
+}

@@ -1,0 +1,24 @@
+package explain
+
+import (
+	"cmp"
+	"log/slog"
+	"testing"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/status/postgres"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
+)
+
+func TestMain(m *testing.M) { pgtest.Main(m) }
+
+// newTestExplainer returns an Explainer with one database, which is named "orders".
+func newTestExplainer(tb testing.TB, d postgres.Database) *Explainer {
+	tb.Helper()
+	d.Target = ops.Target{Database: "orders", Environment: "production"}
+	d.AnswerTimeout = cmp.Or(d.AnswerTimeout, pgtest.AnswerTimeout)
+	log := slog.New(slog.DiscardHandler)
+	reader := pgtest.Must(postgres.NewReader([]postgres.Database{d}, log))
+	tb.Cleanup(reader.Close)
+	return New(reader)
+}
