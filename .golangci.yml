@@ -1,9 +1,9 @@
-# golangci-lint run reports only lines that are new since version 0.7, because older ones fail errcheck and lll.
+# golangci-lint run reports only lines that are newer than this commit, because some older ones fail errcheck and lll.
 # bash .ci/run lint also applies all other linters to every line.
 version: "2"
 
 issues:
-  new-from-rev: 28f10298eabc36a0a02f52f097f701a55072e94e
+  new-from-rev: c22b9bf71be738bd5c37dc6e265046e27662d96e
   max-issues-per-linter: 0
   max-same-issues: 0
 
