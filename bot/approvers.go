@@ -80,8 +80,8 @@ func describeDeactivated(people []ops.Person) string {
 }
 
 // adviseMoreApprovers continues the word "ask".
-func adviseMoreApprovers() string {
-	return "dbbot's operator to add approvers" + hostvar.Choose(" to "+hostvar.Leads+".", ".")
+func (b *Bot) adviseMoreApprovers() string {
+	return "dbbot's operator to add approvers" + b.Advisor.Choose(" to "+hostvar.Leads+".", ".")
 }
 
 // describeDeactivatedApprovers is for the card and the reminder of a pending request. It returns nil unless too few
@@ -95,7 +95,7 @@ func (b *Bot) describeDeactivatedApprovers(ctx context.Context, q approval.Reque
 	if shortage == "" {
 		return nil
 	}
-	return answer.PlainText(answer.JoinNonEmpty(" ", shortage, "Ask "+adviseMoreApprovers(),
+	return answer.PlainText(answer.JoinNonEmpty(" ", shortage, "Ask "+b.adviseMoreApprovers(),
 		b.describeWayToProceedAlone(q)))
 }
 

@@ -36,15 +36,15 @@ func (b *Bot) describeWayToProceedAlone(q approval.Request) string {
 	case required == nil || slices.Contains(required.By, policy.Everyone):
 		return ""
 	}
-	return "If it cannot wait, ask dbbot's operator to turn on Break glass: " + hostvar.Choose(
+	return "If it cannot wait, ask dbbot's operator to turn on Break glass: " + b.Advisor.Choose(
 		hostvar.BreakGlass+"="+hostvar.On+".", requests.BreakGlassCommand+", or break_glass in the policy.")
 }
 
 // describeShortageFix says what helps if too few people can approve a draft, and Break glass is off.
 func (c *changeRequest) describeShortageFix(draft approval.Request) string {
-	fix := "Ask " + adviseMoreApprovers()
+	fix := "Ask " + c.bot.adviseMoreApprovers()
 	if c.findPressedOffer() != "" {
-		fix = "Let somebody else press Request it, or ask " + adviseMoreApprovers()
+		fix = "Let somebody else press Request it, or ask " + c.bot.adviseMoreApprovers()
 	}
 	return strings.TrimSpace(fix + " " + c.bot.describeWayToProceedAlone(draft))
 }

@@ -253,7 +253,7 @@ func (c *changeRequest) chooseCardChannel() (conversation approval.Conversation,
 	if conversation.Channel == "" {
 		return conversation, false, newOutcomeError(outcomeRefused, "dbbot found no channel in which others can approve this.",
 			"Request it in a channel that dbbot is in, or ask dbbot's operator to set "+
-				hostvar.Choose(hostvar.Channel, "slack.channel")+".")
+				c.bot.Advisor.Choose(hostvar.Channel, "slack.channel")+".")
 	}
 	return conversation, true, nil
 }

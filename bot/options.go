@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops/rules/approval"
 	"github.com/dbbot/dbbot/ops/rules/policy"
 	"github.com/dbbot/dbbot/ops/status/problem"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 // Commands finds commands; parse.CommandSet implements it.
@@ -54,7 +55,8 @@ type Options struct {
 	FindPersonByEmail func(ctx context.Context, email string) (ops.PersonID, error)
 	// Now is the clock for the hours and days of the policy; nil means this machine's clock.
 	Now       func() time.Time
-	Operator  string       // the member id of the person who runs dbbot, or ""
+	Operator  string // the member id of the person who runs dbbot, or ""
+	Advisor   hostvar.Advisor
 	Databases []ops.Target // all databases of the configuration
 	// AlertGroups returns the policy's groups to mention if something is wrong with a database. For an empty name, it
 	// returns the groups for problems of dbbot itself.

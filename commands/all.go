@@ -27,6 +27,7 @@ func newSet(t Tools, list []command.Command) parse.CommandSet {
 	help := helpCommand(t, func() []command.CommandInfo { return set.Commands() })
 	withButtons := ops.Map(append([]command.Command{help}, list...), t.Rows.WithStatementButtons)
 	set = parse.NewCommandSet(t.Targets, t.Apps, ops.Map(withButtons, t.Overview.WithPresentProblems))
+	set.Advisor = t.Advisor
 	return set
 }
 

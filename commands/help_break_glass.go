@@ -49,8 +49,8 @@ func nameWithRisks(target ops.Target, risks, otherRisks []string) string {
 	return target.Database + " (" + ops.JoinNames(risks, len(risks)) + ")"
 }
 
-func adviseBreakGlass() answer.Text {
-	return ops.Words(hostvar.Advise(hostvar.BreakGlass, "dbbot's operator turns it on with `"+
+func (t Tools) adviseBreakGlass() answer.Text {
+	return ops.Words(t.Advisor.Advise(hostvar.BreakGlass, "dbbot's operator turns it on with `"+
 		requests.BreakGlassCommand+"`, or with `break_glass: true` under `approve` in the policy."))
 }
 
@@ -75,7 +75,7 @@ func (t Tools) breakGlassHelpView(asker command.Asker) answer.View {
 			ID: "break_glass_off", Title: "Off",
 			Summary: answer.PlainText("for " + ops.JoinNames(state.off, len(state.off))),
 			Lines: []answer.Text{
-				adviseBreakGlass(),
+				t.adviseBreakGlass(),
 				answer.PlainText("After a restart of dbbot, open requests have the button too."),
 			},
 		})

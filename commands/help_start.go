@@ -157,7 +157,7 @@ func (t Tools) operatorNotes(asker command.Asker) []answer.Text {
 	}
 	if asker.IsDeactivated != nil && asker.IsDeactivated(t.Operator) {
 		return answer.NonEmptyLines("dbbot's operator is deactivated in Slack. " +
-			hostvar.Advise(hostvar.Operator, "Whoever runs dbbot now can set operator: in dbbot.yml."))
+			t.Advisor.Advise(hostvar.Operator, "Whoever runs dbbot now can set operator: in dbbot.yml."))
 	}
 	return []answer.Text{answer.Textf("For help, ask dbbot's operator, %v.", answer.Mentions([]string{t.Operator}))}
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/dbbot/dbbot/ops/rows/query"
 	"github.com/dbbot/dbbot/ops/rules/policy"
 	"github.com/dbbot/dbbot/ops/rules/task"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 // Services has everything that commands need from outside. cmd/dbbot/app fills it in one place.
@@ -30,6 +31,7 @@ type Services struct {
 	Databases map[string]command.Database // by name
 	Apps      []command.App               // empty if no platform is configured
 	Policy    policy.Policy
+	Advisor   hostvar.Advisor
 	Operator  string // the member id of the person whom people ask for help; may be empty
 	Version   string // of dbbot
 	Log       *slog.Logger

@@ -17,6 +17,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/release"
 	"github.com/dbbot/dbbot/ops/rules/policy"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 // Tools has the configuration, and the tools of each subject. Commands get only the tools of their subject.
@@ -25,6 +26,7 @@ type Tools struct {
 	Databases map[string]command.Database
 	Apps      []command.App
 	Policy    policy.Policy
+	Advisor   hostvar.Advisor
 	Operator  string
 
 	Servers    databases.Tools
@@ -45,6 +47,7 @@ type Tools struct {
 // subjects both use it.
 func NewTools(s Services) Tools {
 	t := Tools{Targets: s.Targets, Databases: s.Databases, Apps: s.Apps, Policy: s.Policy, Operator: s.Operator}
+	t.Advisor = s.Advisor
 
 	t.Requests = newRequestTools(s)
 	t.Backups = newBackupTools(s)
@@ -102,6 +105,7 @@ func newBackupTools(s Services) backups.Tools {
 			Targets:      s.Targets,
 			Databases:    s.Databases,
 			Apps:         s.Apps,
+			Advisor:      s.Advisor,
 			Requests:     s.Requests,
 			TaskRecords:  s.TaskRecords,
 			BackupReader: s.BackupReader,
@@ -141,6 +145,7 @@ func newMigrationTools(s Services, t Tools) migrations.Tools {
 		Databases:       s.Databases,
 		Apps:            s.Apps,
 		Policy:          s.Policy,
+		Advisor:         s.Advisor,
 		Reader:          s.Querier,
 		Requests:        s.Requests,
 		Migrator:        s.Migrator,
@@ -174,6 +179,7 @@ func newRowTools(s Services, t Tools) rows.Tools {
 func newQueryTools(s Services, t Tools) queries.Tools {
 	return queries.Tools{
 		Policy:   s.Policy,
+		Advisor:  s.Advisor,
 		Service:  s.Queries,
 		Audit:    s.AuditRecorder,
 		FindCopy: t.Restores.FindTemporaryCopy,
@@ -184,6 +190,7 @@ func newReleaseTools(s Services, t Tools) releases.Tools {
 	return releases.Tools{
 		Databases:   s.Databases,
 		Apps:        s.Apps,
+		Advisor:     s.Advisor,
 		Requests:    s.Requests,
 		Audit:       s.Audit,
 		TaskRecords: s.ReleaseRecords,
@@ -197,6 +204,7 @@ func newIncidentTools(s Services, t Tools) incidents.Tools {
 		Targets:      s.Targets,
 		Databases:    s.Databases,
 		Apps:         s.Apps,
+		Advisor:      s.Advisor,
 		Reader:       s.Querier,
 		Explain:      s.Explain,
 		Endpoints:    s.Endpoints,
@@ -222,6 +230,7 @@ func newOverviewTools(s Services, t Tools) overview.Tools {
 	return overview.Tools{
 		Targets:        s.Targets,
 		Databases:      s.Databases,
+		Advisor:        s.Advisor,
 		Version:        s.Version,
 		Self:           s.Self,
 		ReadStatus:     s.ReadStatus,

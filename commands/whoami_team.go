@@ -19,7 +19,8 @@ func (t Tools) accessView(asker command.Asker, databases []ops.Target, asksForCh
 	first := databases[max(slices.IndexFunc(databases, ops.Target.IsProduction), 0)]
 	view := answer.NewShort(ops.NoSeverity, t.summarizeAccess(first))
 	if asksForChange {
-		view.Title = "dbbot's operator changes access, " + hostvar.Choose("with variables at its host", "on its server")
+		view.Title = "dbbot's operator changes access, " +
+			t.Advisor.Choose("with variables at its host", "on its server")
 		view.AddParagraph(ops.NoSeverity, t.explainAccessChange()...)
 	}
 
@@ -114,7 +115,7 @@ func (t Tools) describeGroups(asker command.Asker) []answer.Text {
 
 func (t Tools) explainAccessChange() []answer.Text {
 	leaving := answer.PlainText("Somebody who is deactivated in Slack loses all access.")
-	if hostvar.IsInUse() {
+	if t.Advisor.UsesVariables {
 		return []answer.Text{
 			answer.Textf("At dbbot's host, %v names the approvers, and %v those who can read rows. "+
 				"Add or remove the name that the person has in Slack, and deploy again.",

@@ -10,7 +10,6 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/rows/query"
 	"github.com/dbbot/dbbot/ops/rules/policy"
-	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 func TestWhoamiMatchesGoldenFile(t *testing.T) {
@@ -69,7 +68,6 @@ func TestWhoamiShowsWhoHasAccessAndHowToChangeThat(t *testing.T) {
 
 	ExpectGolden(t, "whoami_team.golden", Ask(t, tools, asker, "whoami team").FormatText()+"\n")
 
-	hostvar.SetInUse(true)
-	defer hostvar.SetInUse(false)
+	tools.Advisor.UsesVariables = true
 	ExpectGolden(t, "whoami_manage.golden", Ask(t, tools, asker, "whoami orders manage").FormatText()+"\n")
 }

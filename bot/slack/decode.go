@@ -197,7 +197,7 @@ func decodeEvent(payload json.RawMessage, self ownIdentity, receivedAt time.Time
 			return bot.UserAction{}, err
 		}
 		detail := fmt.Sprintf("channel %s is now %s, and people from another organisation can read it. "+
-			"Set another channel for its databases in "+hostvar.Choose(hostvar.Channel, "dbbot.yml"),
+			"Set another channel for its databases in dbbot.yml or "+hostvar.Channel,
 			ops.PrintableName(p.OldChannelID), ops.PrintableName(p.NewChannelID))
 		return refuse(reasonChannelMoved, detail)
 	default:

@@ -48,9 +48,8 @@ func TestHostFilesListAllVariables(t *testing.T) {
 	}
 }
 
-// This test is not parallel, because the kind of advice belongs to the whole process.
 func TestAdviceNamesVariableOnlyIfVariablesConfigureDbbot(t *testing.T) {
-	t.Cleanup(func() { hostvar.SetInUse(false) })
+	t.Parallel()
 	vars, _ := programtest.StartSlack(t, nil)
 	vars["SHOP_URL"] = clustertest.NewDatabase(t)
 	path := configtest.WriteFile(t, `databases:

@@ -19,7 +19,6 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/statecmd"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/cmd/dbbot/version"
-	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 // release replaces the version in the source, with go build -ldflags "-X main.release=1.2.3".
@@ -59,9 +58,6 @@ func runCommand(ctx context.Context, args []string, p *terminal.Process) error {
 	if isVersionFlag {
 		args = []string{"version"}
 	}
-
-	isInit := len(args) > 0 && args[0] == "init" // whoever types it has a shell
-	hostvar.SetInUse(p.Env.HasLeads() && !isInit)
 
 	err := terminal.RunCommandLine[commandLine](ctx, args, p)
 	usageError, isUsageError := errors.AsType[*cli.UsageError](err)

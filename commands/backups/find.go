@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/rules/task"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 // Finder reads the backups of the configured databases, and finds the one that a person means.
@@ -22,6 +23,7 @@ type Finder struct {
 	Targets      []ops.Target                // the configured databases
 	Databases    map[string]command.Database // by name
 	Apps         []command.App
+	Advisor      hostvar.Advisor
 	BackupReader BackupReader
 	Requests     requests.RequestReader // nil if changes are not configured
 	TaskRecords  task.Store             // nil like Requests

@@ -46,7 +46,7 @@ type BackupPlan struct {
 
 func (t Tools) planBackup(ctx context.Context, target ops.Target) (planned command.PlannedChange[BackupPlan], err error) {
 	if t.Databases[target.Database].Backups == nil { // it would displace one of the local copies
-		return planned, NoBackupStoreError(target)
+		return planned, t.NoBackupStoreError(target)
 	}
 	k, err := t.ReadDatabaseBackups(ctx, target)
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 // ProviderBackups are the restore points and copies that a database's provider has, besides dbbot's own backups.
@@ -16,6 +17,8 @@ type ProviderBackups struct {
 	target ops.Target
 	Past   restorepoint.History
 	Fault  error // why past is unknown
+
+	advisor hostvar.Advisor
 }
 
 // ReadProviderBackups returns nil if the database has no provider.
@@ -25,7 +28,7 @@ func (t Tools) ReadProviderBackups(ctx context.Context, target ops.Target) *Prov
 		return nil
 	}
 	past, err := provider.ReadHistory(ctx)
-	return &ProviderBackups{target: target, Past: past, Fault: err}
+	return &ProviderBackups{target: target, Past: past, Fault: err, advisor: t.Advisor}
 }
 
 // Findings returns the provider's part of /db check.
@@ -40,7 +43,7 @@ func (p *ProviderBackups) Findings() []ops.Finding {
 		}}
 	}
 
-	finding := p.Past.Finding()
+	finding := p.Past.Finding(p.advisor)
 	finding.ID = "provider_backups"
 	return []ops.Finding{finding}
 }

@@ -31,7 +31,7 @@ func (f Finder) ReadDatabaseBackups(ctx context.Context, target ops.Target) (k D
 	k.Target = target
 	rules := f.Databases[target.Database].FindBackups()
 	if rules == nil {
-		return k, NoBackupStoreError(target)
+		return k, f.NoBackupStoreError(target)
 	}
 	k.Rules = *rules
 	k.StoreContents, err = f.BackupReader.ReadBackupStore(ctx, target.Database)
@@ -90,11 +90,11 @@ func (f Finder) listBackupsNeededByRequests(ctx context.Context, database string
 	return needed, err
 }
 
-func NoBackupStoreError(target ops.Target) error {
+func (f Finder) NoBackupStoreError(target ops.Target) error {
 	name := answer.ShortName(target.Database)
 	return &ops.Error{
 		Message: fmt.Sprintf("No backups are configured for %s.", name),
-		Hint: hostvar.AdviseForProduction(target, hostvar.Backups,
+		Hint: f.Advisor.AdviseForProduction(target, hostvar.Backups,
 			fmt.Sprintf("Add backup: {store: file:///var/backups/%s} to the database in dbbot.yml. "+
 				"s3://, gs:// and azblob:// work too.", name)),
 	}

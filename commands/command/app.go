@@ -66,18 +66,15 @@ var (
 )
 
 // AdviseReleases says how to add an application.
-func AdviseReleases() string {
-	return hostvar.Advise(hostvar.Vercel, "dbbot's operator adds one with dbbot init --vercel.")
+func AdviseReleases(advisor hostvar.Advisor) string {
+	return advisor.Advise(hostvar.Vercel, "dbbot's operator adds one with dbbot init --vercel.")
 }
 
 // FindApp finds an application by its exact name.
 func FindApp(apps []App, name string) (App, error) {
 	i := slices.IndexFunc(apps, func(a App) bool { return a.Name == name })
 	if i < 0 {
-		return App{}, &ops.Error{
-			Message: "No application is configured here.",
-			Hint:    AdviseReleases(),
-		}
+		return App{}, &ops.Error{Message: "dbbot does not know this application.", Hint: "See /db deploy list."}
 	}
 	return apps[i], nil
 }

@@ -28,7 +28,7 @@ func HealthCommand(t Tools) command.Command {
 		if len(reports) == 0 {
 			return answer.View{
 				Title: "Health",
-				Lead: answer.PlainText("No health endpoint is configured. " + hostvar.Advise(hostvar.Health,
+				Lead: answer.PlainText("No health endpoint is configured. " + t.Advisor.Advise(hostvar.Health,
 					"dbbot's operator adds its address under health, next to the database's url.")),
 			}, nil
 		}

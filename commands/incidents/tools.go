@@ -19,12 +19,14 @@ import (
 	"github.com/dbbot/dbbot/ops/status/postgres"
 	"github.com/dbbot/dbbot/ops/status/postgres/load"
 	"github.com/dbbot/dbbot/ops/status/problem"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 type Tools struct {
 	Targets     []ops.Target                // the configured databases
 	Databases   map[string]command.Database // by name
 	Apps        []command.App
+	Advisor     hostvar.Advisor
 	Reader      postgres.JSONQuerier
 	Explain     databases.ExplainFunc
 	Endpoints   EndpointReader

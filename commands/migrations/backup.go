@@ -25,6 +25,7 @@ const optionalReadTimeout = 30 * time.Second
 // readBackupRequirement reads the newest backup, and asks the provider for its restore points.
 func (t Tools) readBackupRequirement(ctx context.Context, target ops.Target, risk ops.Risk) backupRequirement {
 	b := backupRequirement{database: target.Database, rule: t.Policy.Rule(risk, target), now: time.Now()}
+	b.advisor = t.Advisor
 	if rules := t.Databases[target.Database].Backups; rules != nil {
 		b.verifyPolicy = rules.VerifyPolicy
 	}
@@ -76,7 +77,7 @@ func (b backupRequirement) checkFulfilled() error {
 	case !b.hasStore && b.storeError == nil:
 		return &ops.Error{
 			Message: requirement + ", but no backup store is configured.",
-			Hint:    hostvar.Advise(hostvar.Backups, "Set backup: {store: …} of the database in dbbot.yml."),
+			Hint:    b.advisor.Advise(hostvar.Backups, "Set backup: {store: …} of the database in dbbot.yml."),
 		}
 	case b.rule.Backup == policy.BeforeMigration && !b.isOnlyForLoss:
 		return nil

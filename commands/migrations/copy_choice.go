@@ -82,6 +82,6 @@ func (m migrationPreview) noCopyParagraph() *answer.Section {
 	}
 
 	reason := "No backup store is configured. " + ops.ErrorMessageWithHint(b.localCopyErr, "See dbbot's log.")
-	advice := hostvar.Advise(hostvar.Backups, "To get a backup first, set backup: {store: …} in dbbot.yml.")
+	advice := b.advisor.Advise(hostvar.Backups, "To get a backup first, set backup: {store: …} in dbbot.yml.")
 	return answer.Paragraph(severity, answer.NonEmptyLines(consequence, reason+" "+advice)...)
 }

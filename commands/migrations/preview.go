@@ -17,6 +17,7 @@ import (
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 	"github.com/dbbot/dbbot/ops/rules/policy"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 type wantedSteps struct {
@@ -229,4 +230,5 @@ type backupRequirement struct {
 	storeError     error                   // why the newest backup is unknown
 	restorePoint   backups.ProviderBackups // the restore point that the provider will create
 	now            time.Time
+	advisor        hostvar.Advisor
 }

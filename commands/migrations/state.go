@@ -17,6 +17,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/runner"
 	"github.com/dbbot/dbbot/ops/migrations/watched"
 	"github.com/dbbot/dbbot/ops/status/postgres"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 // folderTimeout limits the reading of a folder on this machine, which may be on a slow network disk. A repository has a
@@ -32,7 +33,8 @@ type DatabaseMigrations struct {
 	RecordedSteps []planner.RecordedStep
 	HistoryRows   []planner.HistoryRow // rows of the migration tool's own table
 
-	seen SeenFilesReading
+	seen    SeenFilesReading
+	advisor hostvar.Advisor // only for watched migrations
 
 	deferrable []planner.Migration // only after readDeferrable
 
@@ -64,7 +66,7 @@ func (t Tools) readDatabaseMigrationsAfterMerge(
 	var historyErr error
 	database := t.Databases[target.Database]
 	if !database.HasMigrations() {
-		return s, newNoFolderError(target, t.readWatchedRecord(ctx, target).State)
+		return s, t.newNoFolderError(target, t.readWatchedRecord(ctx, target).State)
 	}
 	ops.RunParallel(
 		func() { files = t.readMigrationFilesAfterMerge(ctx, wanted) },

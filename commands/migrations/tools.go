@@ -20,6 +20,7 @@ import (
 	"github.com/dbbot/dbbot/ops/rules/task"
 	"github.com/dbbot/dbbot/ops/status/postgres"
 	"github.com/dbbot/dbbot/ops/status/trend"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 type Tools struct {
@@ -33,6 +34,7 @@ type Tools struct {
 	Readings        StatementReadings // nil without a state database
 	RequiredBackups backups.RequiredBackupTaker
 	Policy          policy.Policy
+	Advisor         hostvar.Advisor
 	Requests        requests.RequestReader // nil if changes are not configured
 	TaskRecords     task.Store             // nil like Requests
 	Alarms          command.AlarmReader    // nil like Requests

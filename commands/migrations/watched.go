@@ -22,7 +22,7 @@ import (
 func (t Tools) readWatchedMigrations(
 	ctx context.Context, session runner.Session, target ops.Target,
 ) (DatabaseMigrations, error) {
-	d := DatabaseMigrations{Target: target, Set: planner.MigrationSet{Tool: planner.NoTool}}
+	d := DatabaseMigrations{Target: target, Set: planner.MigrationSet{Tool: planner.NoTool}, advisor: t.Advisor}
 	d.Status = d.Set.CompareWith(planner.History{Tool: planner.NoTool})
 	d.watched = t.readWatchedRecord(ctx, target)
 
@@ -37,7 +37,7 @@ func (t Tools) readWatchedMigrations(
 	}
 
 	if len(d.watched.Tables) == 0 && d.drift.IsEmpty() {
-		return d, newNoFolderError(target, d.watched.State)
+		return d, t.newNoFolderError(target, d.watched.State)
 	}
 	return d, nil
 }
@@ -51,11 +51,11 @@ func (t Tools) readWatchedRecord(ctx context.Context, target ops.Target) watched
 	return record
 }
 
-func newNoFolderError(target ops.Target, history toolhistory.State) error {
+func (t Tools) newNoFolderError(target ops.Target, history toolhistory.State) error {
 	if len(history.Tables) == 0 {
 		return &ops.Error{
 			Message: fmt.Sprintf("No folder of migrations is configured for %s.", answer.ShortName(target.Database)),
-			Hint: hostvar.Advise(hostvar.Repository,
+			Hint: t.Advisor.Advise(hostvar.Repository,
 				"Set migrations: {tool: …, dir: …} of the database in dbbot.yml."),
 		}
 	}
@@ -63,7 +63,7 @@ func newNoFolderError(target ops.Target, history toolhistory.State) error {
 	status := "See /db migrate status " + command.QuoteArg(target.Database) + "."
 	return &ops.Error{
 		Message: nameWatchedTools(target, history) + ". dbbot only watches these migrations.",
-		Hint:    answer.JoinNonEmpty(" ", status, adviseFolderSetting(history)),
+		Hint:    answer.JoinNonEmpty(" ", status, adviseFolderSetting(history, t.Advisor)),
 	}
 }
 
@@ -85,13 +85,13 @@ func FindRunnableTool(tools []string) (name string, isFound bool) {
 }
 
 // adviseFolderSetting returns "" unless dbbot can run one of the tools.
-func adviseFolderSetting(history toolhistory.State) string {
+func adviseFolderSetting(history toolhistory.State, advisor hostvar.Advisor) string {
 	name, isFound := FindRunnableTool(history.ListTools())
 	if !isFound {
 		return ""
 	}
 	setting := "migrations: {tool: " + strings.ToLower(name) + ", dir: …} in dbbot.yml"
-	return "To let dbbot run those of " + name + ", set " + hostvar.Choose(hostvar.Repository, setting) + "."
+	return "To let dbbot run those of " + name + ", set " + advisor.Choose(hostvar.Repository, setting) + "."
 }
 
 // buildWatchedStatusView is never green, because dbbot does not know what is pending.
@@ -106,7 +106,7 @@ func (d DatabaseMigrations) buildWatchedStatusView() answer.View {
 	view.AddWithSeverity(d.driftSection(), d.buildWatchedHistorySection())
 
 	unchecked := d.uncheckedDriftNotes()
-	advice := answer.NonEmptyLines(adviseFolderSetting(d.watched.State))
+	advice := answer.NonEmptyLines(adviseFolderSetting(d.watched.State, d.advisor))
 	view.Notes = slices.Concat(unchecked, advice)
 	if len(unchecked) > 0 {
 		view.Severity = max(view.Severity, ops.Unknown)

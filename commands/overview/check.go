@@ -43,7 +43,7 @@ func (t Tools) runChecklist(ctx context.Context, target ops.Target) command.Repo
 	var backups, provider, migrations, releases, endpoints []ops.Finding
 	ops.RunParallel(
 		func() { database = t.ReadReadiness(ctx, target.Database) },
-		func() { backups = backupChecklistFindings(target, t.Backups.ReadBackupState(ctx, target)) },
+		func() { backups = t.backupChecklistFindings(target, t.Backups.ReadBackupState(ctx, target)) },
 		func() { provider = t.Backups.ReadProviderBackups(ctx, target).Findings() },
 		func() { migrations = t.MigrationFindings(ctx, target) },
 		func() { releases = t.Releases.ReleaseFindings(ctx, target) },
@@ -73,12 +73,12 @@ func (t Tools) endpointFindings(ctx context.Context, target ops.Target) []ops.Fi
 }
 
 // backupChecklistFindings says whether a usable backup exists, and whether a schedule will take more.
-func backupChecklistFindings(target ops.Target, b backups.BackupState) []ops.Finding {
+func (t Tools) backupChecklistFindings(target ops.Target, b backups.BackupState) []ops.Finding {
 	if !b.Configured {
 		return []ops.Finding{{
 			Topic: backups.BackupsTopic, Severity: ops.Unknown,
 			Summary: "not configured in dbbot, which cannot see other tools' backups",
-			Fix: ops.Words(hostvar.AdviseForProduction(target, hostvar.Backups,
+			Fix: ops.Words(t.Advisor.AdviseForProduction(target, hostvar.Backups,
 				"Add backup: {store: …} to the database in dbbot.yml.")),
 		}}
 	}

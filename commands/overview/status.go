@@ -58,7 +58,7 @@ func (t Tools) databaseStatusView(ctx context.Context, asker command.Asker, targ
 	r := s.BuildReport()
 	r.Sections = append(r.Sections, redis.OverviewSection(""), dbbot.OverviewSection(""))
 	view := statusQuestion.ViewOfOne("", r)
-	addAppFailures(&view, asker, s)
+	t.addAppFailures(&view, asker, s)
 	view = noteUncheckedFailures(view, s)
 	addServiceProblems(&view, redis, dbbot)
 	view.Parts = append(view.Parts, charts...)
@@ -92,7 +92,7 @@ func (t Tools) statusOverview(ctx context.Context, asker command.Asker, targets 
 	if len(statuses) > 1 && !command.HasIncident(reports) {
 		view.Short.Notes = append(view.Short.Notes, versionNotes(statuses)...)
 	}
-	addAppFailures(&view, asker, statuses...)
+	t.addAppFailures(&view, asker, statuses...)
 	view = noteUncheckedFailures(view, statuses...)
 	addServiceProblems(&view, redis, dbbot)
 	return view
@@ -162,11 +162,11 @@ func (t Tools) reportDbbot(ctx context.Context) command.Report {
 }
 
 // addAppFailures inserts the failing applications before everything else in a status, and says which were not checked.
-func addAppFailures(v *answer.View, asker command.Asker, statuses ...DatabaseStatus) {
+func (t Tools) addAppFailures(v *answer.View, asker command.Asker, statuses ...DatabaseStatus) {
 	unchecked := ops.Filter(statuses, func(s DatabaseStatus) bool { return s.Status.Down == nil && !s.isAppChecked() })
 	if len(unchecked) > 0 {
 		subject := "The application"
-		advice := hostvar.AdviseForProduction(unchecked[0].Target, hostvar.Health, "Set health: in dbbot.yml.")
+		advice := t.Advisor.AdviseForProduction(unchecked[0].Target, hostvar.Health, "Set health: in dbbot.yml.")
 		if len(unchecked) < len(statuses) {
 			subject += " on " + command.NameDatabases(ops.Map(unchecked, func(s DatabaseStatus) string { return s.Target.Database }))
 		}

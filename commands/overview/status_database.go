@@ -86,7 +86,7 @@ func (t Tools) ReadDatabaseStatus(ctx context.Context, asker command.Asker, targ
 		s.Findings = append(s.Findings, s.Migrations.Finding())
 	}
 	if s.backups.Configured {
-		checklist := backupChecklistFindings(s.Target, s.backups)
+		checklist := t.backupChecklistFindings(s.Target, s.backups)
 		s.Findings = append(append(s.Findings, s.backups.Finding()), criticalFindings(checklist[1:])...)
 	}
 	s.Findings = append(s.Findings, criticalFindings(providerFindings)...)

@@ -19,13 +19,15 @@ import (
 	"github.com/dbbot/dbbot/ops/pg/errorcause"
 	"github.com/dbbot/dbbot/ops/status/postgres"
 	"github.com/dbbot/dbbot/ops/status/problem"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 type Tools struct {
 	Targets   []ops.Target                // the configured databases
 	Databases map[string]command.Database // by name
-	Version   string                      // of dbbot
-	Self      ProcessReporter             // nil at a terminal
+	Advisor   hostvar.Advisor
+	Version   string          // of dbbot
+	Self      ProcessReporter // nil at a terminal
 
 	ReadStatus     databases.ReadFunc[postgres.Status]
 	ExpireStatus   func(database string, moment time.Time)

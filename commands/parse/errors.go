@@ -53,7 +53,7 @@ func (c CommandSet) missingNameError(about command.CommandInfo, v command.Values
 	if len(names) == 0 {
 		hint := "dbbot's operator adds them to the configuration, under databases."
 		if arg.Kind == command.AppArg {
-			hint = command.AdviseReleases()
+			hint = command.AdviseReleases(c.Advisor)
 		}
 		return &ops.Error{Message: availableNamesText(kind, names), Hint: hint}
 	}

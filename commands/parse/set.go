@@ -6,10 +6,13 @@ import (
 
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 // CommandSet holds all commands, sorted by path, and what is needed to parse them.
 type CommandSet struct {
+	Advisor hostvar.Advisor
+
 	commands        []command.Command
 	indexesByPath   map[string]int // in commands
 	databases       []ops.Target

@@ -49,7 +49,7 @@ func (t Tools) checkExportPermission(asker command.Asker, target ops.Target) err
 	if !t.allowsExports(target) {
 		return &ops.Error{
 			Message: "CSV files are off for " + ops.PrintableName(target.Database) + ".",
-			Hint: hostvar.Advise(hostvar.Export,
+			Hint: t.Advisor.Advise(hostvar.Export,
 				"dbbot's operator can turn them on with dbbot init --export, or a rule export in the policy."),
 		}
 	}

@@ -33,7 +33,7 @@ func GrantColumnsCommand(t Tools) command.Command {
 func (t Tools) planGrants(ctx context.Context, target ops.Target) (planned command.PlannedChange[query.Grants], _ error) {
 	name := ops.PrintableName(target.Database)
 	if !t.isConfigured(target) {
-		return planned, &ops.Error{Message: "Queries are off for " + name + ".", Hint: adviseQueries()}
+		return planned, &ops.Error{Message: "Queries are off for " + name + ".", Hint: t.adviseQueries()}
 	}
 
 	grants, err := t.Service.PlanGrants(ctx, target.Database)

@@ -148,8 +148,8 @@ func AsChangedValues(rows answer.View) answer.View {
 	return rows.WithNotes(answer.PlainText("Computed from the rows as they are now, without triggers."))
 }
 
-func adviseQueries() string {
-	return hostvar.Advise(hostvar.Query, "To turn them on, dbbot's operator runs dbbot init and chooses queries.")
+func (t Tools) adviseQueries() string {
+	return t.Advisor.Advise(hostvar.Query, "To turn them on, dbbot's operator runs dbbot init and chooses queries.")
 }
 
 // checkPermission also applies at a terminal, so that queries are off until the configuration turns them on.
@@ -163,9 +163,9 @@ func (t Tools) checkPermission(asker command.Asker, args queryArgs) error {
 	isAllowed, reason := asker.CheckPermission(policy.QueryRows, target)
 	switch {
 	case !t.isConfigured(target):
-		refusal.Hint = adviseQueries()
+		refusal.Hint = t.adviseQueries()
 	case !t.allowsQueries(target): // dbbot init skips a database that has its query_url
-		refusal.Hint = hostvar.Advise(hostvar.Query,
+		refusal.Hint = t.Advisor.Advise(hostvar.Query,
 			"dbbot's operator can turn them on with a rule query in the policy.")
 	case !isAllowed:
 		refusal.Message = reason

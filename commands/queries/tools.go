@@ -8,11 +8,13 @@ import (
 	"github.com/dbbot/dbbot/ops/rows/query"
 	"github.com/dbbot/dbbot/ops/rules/audit"
 	"github.com/dbbot/dbbot/ops/rules/policy"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 // Tools has what the commands of this package need.
 type Tools struct {
 	Policy   policy.Policy
+	Advisor  hostvar.Advisor
 	Service  Service       // may be nil
 	Audit    AuditRecorder // nil if dbbot has no tables of its own
 	FindCopy func(ctx context.Context, database, name string) (restores.TemporaryCopy, error)

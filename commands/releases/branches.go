@@ -26,7 +26,7 @@ func (t Tools) findBranchService(target ops.Target) (branchService, error) {
 	return nil, &ops.Error{
 		Message: "dbbot cannot see branches of " + answer.ShortName(target.Database) + ".",
 		Hint: "Only databases at Neon have branches. " +
-			hostvar.Advise(hostvar.NeonKey, "dbbot's operator sets provider: neon://project."),
+			t.Advisor.Advise(hostvar.NeonKey, "dbbot's operator sets provider: neon://project."),
 	}
 }
 

@@ -81,7 +81,11 @@ func DeployListCommand(t Tools) command.Command {
 		CommandInfo: command.DeployListInfo,
 		Parse: func(v command.Values) ([]command.App, []ops.Target, error) {
 			apps := t.Apps
-			if word := v.Word(command.OptionalAppArg.Name); word != "" || len(apps) == 0 {
+			if len(apps) == 0 {
+				hint := command.AdviseReleases(t.Advisor)
+				return nil, nil, &ops.Error{Message: "No application is configured here.", Hint: hint}
+			}
+			if word := v.Word(command.OptionalAppArg.Name); word != "" {
 				app, err := command.FindApp(t.Apps, word)
 				if err != nil {
 					return nil, nil, err

@@ -11,11 +11,13 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/release"
 	"github.com/dbbot/dbbot/ops/rules/task"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 type Tools struct {
 	Databases   map[string]command.Database // by name
 	Apps        []command.App
+	Advisor     hostvar.Advisor
 	Requests    requests.RequestReader // nil if changes are not configured, as Audit
 	Audit       requests.AuditReader
 	TaskRecords task.Store

@@ -52,7 +52,7 @@ func (t Tools) planRewindLive(ctx context.Context, wanted wantedPoint) (command.
 	case !past.RetainsPresentState && t.Databases[wanted.Target.Database].Backups == nil:
 		return command.PlannedChange[rewindPlan]{}, &ops.Error{
 			Message: past.Service + " does not keep the current data, and no backup store is configured.",
-			Hint: hostvar.AdviseForProduction(wanted.Target, hostvar.Backups,
+			Hint: t.Advisor.AdviseForProduction(wanted.Target, hostvar.Backups,
 				"Add backup: {store: …} to the database in dbbot.yml.") + " dbbot then takes a backup first.",
 		}
 	}

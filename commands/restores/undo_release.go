@@ -65,7 +65,7 @@ func (u undoRestoreOrDeleteRetained) planChange(ctx context.Context, p RetainedD
 		return u.planDeletionOfProviderCopy(ctx, p)
 	}
 	if database.FindBackups() == nil {
-		return planned, backups.NoBackupStoreError(target)
+		return planned, u.tools.NoBackupStoreError(target)
 	}
 	replaced, identity, err := u.tools.Restores.ListReplacedDatabases(ctx, p.Alias)
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 func TestShortProviderRetentionWarnsAndNoRetentionIsCritical(t *testing.T) {
@@ -36,7 +37,8 @@ func TestShortProviderRetentionWarnsAndNoRetentionIsCritical(t *testing.T) {
 		"daily ones":   {daily, ops.OK, "keeps 1 backup, the newest from 5 h ago"},
 		"out of reach": {locked, ops.Warning, "dbbot cannot restore them"},
 	} {
-		if f := tt.past.Finding(); f.Severity != tt.want || !strings.Contains(f.Summary, tt.wantText) ||
+		f := tt.past.Finding(hostvar.Advisor{})
+		if f.Severity != tt.want || !strings.Contains(f.Summary, tt.wantText) ||
 			(f.Fix.Verbatim() == "") != (tt.want == ops.OK) {
 			t.Errorf("%s: finding = %+v, want %s with %q", name, f, tt.want, tt.wantText)
 		}

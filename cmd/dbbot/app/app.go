@@ -93,6 +93,7 @@ func NewForSlack(cfg config.Config, log *slog.Logger) (*App, error) {
 		ChannelOf:         cfg.Channel,
 		CommandsIn:        a.listCommandsIn,
 		Operator:          cfg.Operator,
+		Advisor:           cfg.Advisor,
 		AlertGroups:       cfg.AlertGroups,
 		StateDB:           func() (bot.StateDB, error) { return a.State.CurrentStore() },
 		Coordinator:       a.coordinator,

@@ -100,8 +100,8 @@ func (a *App) listenAndServe(ctx context.Context) error {
 // warnOfUnencryptedBackups is for teams that cannot run dbbot check.
 func (a *App) warnOfUnencryptedBackups() {
 	for _, d := range a.config.Databases {
-		if a.config.HasLeadsVariable && d.Backup != nil && len(d.Backup.EncryptTo) == 0 {
-			a.log.Warn("backups are not encrypted", "database", d.Name, "fix", config.AdviseEncryption())
+		if a.config.Advisor.UsesVariables && d.Backup != nil && len(d.Backup.EncryptTo) == 0 {
+			a.log.Warn("backups are not encrypted", "database", d.Name, "fix", a.config.AdviseEncryption())
 		}
 	}
 }

@@ -45,7 +45,9 @@ func (a *App) newHeartbeat() clock.Heartbeat {
 
 	checker := endpoint.NewChecker()
 	return clock.Heartbeat{
-		Send:       func(ctx context.Context) error { return checker.SendHeartbeat(ctx, a.config.HeartbeatURL) },
+		Send: func(ctx context.Context) error {
+			return checker.SendHeartbeat(ctx, a.config.HeartbeatURL, a.config.Advisor)
+		},
 		Readiness:  a.Health.CurrentReadiness,
 		CheckToken: a.Slack.CheckPostingRights,
 	}

@@ -41,6 +41,7 @@ func (a *App) newServices(cfg config.Config) commands.Services {
 		Apps:      newApps(cfg),
 		Policy:    cfg.EffectivePolicy(),
 		Operator:  cfg.Operator,
+		Advisor:   cfg.Advisor,
 		Version:   version.String(),
 		Log:       a.log,
 

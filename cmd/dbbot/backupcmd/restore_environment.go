@@ -17,11 +17,13 @@ import (
 type restoreDirection struct {
 	source, target       config.Database
 	leadsToOtherDatabase bool
+	advisor              hostvar.Advisor
 }
 
 // findDirection takes a target that is identified.
 func findDirection(target *liveTarget, sourceName string, b backup.Backup) restoreDirection {
 	direction := restoreDirection{source: target.config.Database(sourceName), target: target.configured}
+	direction.advisor = target.config.Advisor
 	switch {
 	case direction.target.Name == "":
 	case direction.source.Name != "":
@@ -58,7 +60,7 @@ func (r restoreDirection) listWarnings(b backup.Backup, preview restore.Preview)
 	exposed := ops.Subtract(r.source.Hide, r.target.Hide)
 	if len(exposed) > 0 && r.target.Name != "" {
 		personalData += " To keep them out of /db query, add " + joinColumns(exposed) + " to " +
-			hostvar.Choose(hostvar.Hide, "the setting hide of "+ops.PrintableName(r.target.Name)) + "."
+			r.advisor.Choose(hostvar.Hide, "the setting hide of "+ops.PrintableName(r.target.Name)) + "."
 	}
 	return append(warnings, personalData)
 }

@@ -23,6 +23,6 @@ func (ic installationChecker) checkBreakGlassWithAgents(_ context.Context, repor
 	if ic.HTTP.Agents != "" && slices.ContainsFunc(ic.Databases, allowsBreakGlass) {
 		report.addNote("with break_glass, an approver can run a request of their own agent alone",
 			"The agent cannot press the button. To require a second person, remove "+
-				hostvar.Choose(hostvar.BreakGlass, "break_glass from the policy")+".")
+				ic.Advisor.Choose(hostvar.BreakGlass, "break_glass from the policy")+".")
 	}
 }

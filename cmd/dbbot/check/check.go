@@ -261,11 +261,11 @@ func (ic installationChecker) listChecks(machine *scratchserver.Machine) []insta
 			report.addAsWarnings(d.SecretFindings()...)
 		})
 		add(d.Name, func(_ context.Context, report checkReport) {
-			checkRecommendedSettings(report, d)
+			ic.checkRecommendedSettings(report, d)
 			ic.checkPolicySteps(report, d)
 		})
 		if provider := services.NewProvider(ic.Config, d); provider != nil {
-			add(d.Name, func(ctx context.Context, report checkReport) { checkProvider(ctx, report, provider) })
+			add(d.Name, func(ctx context.Context, report checkReport) { ic.checkProvider(ctx, report, provider) })
 		}
 	}
 	for _, a := range ic.Apps {

@@ -289,11 +289,11 @@ func (ic installationChecker) checkCanTakeBackups(
 			fmt.Sprintf("On the machine with the private key, run once: dbbot verify latest --how read --store '%s' --database %s --identity FILE",
 				preview.StoreLocation, d.Name))
 	}
-	checkBackupSettings(report, d.Backup, contents.Backups)
+	ic.checkBackupSettings(report, d.Backup, contents.Backups)
 }
 
 // checkBackupSettings reports what the configuration says about backups. stored are newest first.
-func checkBackupSettings(report checkReport, b *config.Backup, stored []backup.Backup) {
+func (ic installationChecker) checkBackupSettings(report checkReport, b *config.Backup, stored []backup.Backup) {
 	if b.Schedule == "" {
 		report.addWarning("no schedule: dbbot takes backups only on request", `Set backup.schedule, such as "0 3 * * *".`)
 	}
@@ -303,17 +303,17 @@ func checkBackupSettings(report checkReport, b *config.Backup, stored []backup.B
 	encrypted, wasEncrypted := ops.Find(stored, func(s backup.Backup) bool { return s.Archive.IsEncrypted })
 	switch {
 	case len(b.EncryptTo) == 0 && wasEncrypted:
-		report.addWarning("not encrypted, although earlier backups are", hostvar.Choose(config.AdviseEncryption(),
+		report.addWarning("not encrypted, although earlier backups are", ic.Advisor.Choose(ic.AdviseEncryption(),
 			"Run `dbbot init` in a terminal, or set backup.encrypt_to to the line that `age-keygen -y` prints for "+
 				"the key of "+string(encrypted.ID)+"."))
 	case len(b.EncryptTo) == 0:
-		report.addWarning("not encrypted", config.AdviseEncryption())
+		report.addWarning("not encrypted", ic.AdviseEncryption())
 	case b.Identity == "":
 		report.addWarning("dbbot has no key to decrypt them, so it checks only their checksums and cannot restore them",
 			"To change this, set backup.identity or DBBOT_AGE_IDENTITY to the private key.")
 	case !b.CanDecrypt():
 		report.addCritical("the configured identity cannot decrypt them: encrypt_to lacks its public key",
-			hostvar.Advise(hostvar.Encrypt,
+			ic.Advisor.Advise(hostvar.Encrypt,
 				"Add the line that `age-keygen -y` prints for the identity to backup.encrypt_to."))
 	}
 }

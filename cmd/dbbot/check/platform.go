@@ -53,13 +53,13 @@ func (ic installationChecker) checkRedis(ctx context.Context, report checkReport
 }
 
 // checkProvider tries the token for the database's provider, and reports how far back the provider can restore.
-func checkProvider(ctx context.Context, report checkReport, provider restorepoint.Service) {
+func (ic installationChecker) checkProvider(ctx context.Context, report checkReport, provider restorepoint.Service) {
 	history, err := provider.ReadHistory(ctx)
 	if err != nil {
 		report.addErrorAsWarning("provider", err)
 		return
 	}
-	finding := history.Finding()
+	finding := history.Finding(ic.Advisor)
 	checkReport{report.title + " provider", report.findings}.addFinding(finding.Severity, finding.Summary, finding.Fix.Verbatim())
 	if source, ok := command.FindProviderFeature[logsource.Service](provider); ok {
 		if _, _, err := source.FetchLog(ctx, time.Now().Add(-time.Hour)); err != nil {

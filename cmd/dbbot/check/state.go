@@ -37,7 +37,7 @@ func (ic installationChecker) checkChangeAndAuditSettings(_ context.Context, rep
 	}
 	if len(withoutChannel) > 0 {
 		checkReport{"channel", report.findings}.addWarning("no channel gets alarms and failed backups of "+strings.Join(withoutChannel, ", "),
-			hostvar.Advise(hostvar.Channel, "Set slack.channel, or channel of each database, to a channel's id.")+
+			ic.Advisor.Advise(hostvar.Channel, "Set slack.channel, or channel of each database, to a channel's id.")+
 				" Then invite dbbot there.")
 	}
 	auditReport := checkReport{"audit", report.findings}

@@ -17,10 +17,10 @@ import (
 // This file finds open steps of docs/upgrading.md that no other check reports. A setting that a team may have chosen
 // is only a note. Nothing here is critical, so the exit code stays the same.
 
-func checkRecommendedSettings(report checkReport, d config.Database) {
+func (ic installationChecker) checkRecommendedSettings(report checkReport, d config.Database) {
 	if d.Target().IsProduction() && len(d.Health) == 0 {
 		report.addNote("health is not set, so a failing application raises no alarm",
-			hostvar.Advise(hostvar.Health, "Add health: [https://…] with the application's health endpoint."))
+			ic.Advisor.Advise(hostvar.Health, "Add health: [https://…] with the application's health endpoint."))
 	}
 	if d.Migrations != nil && d.Migrations.Rehearse == config.RehearseSchema {
 		report.addNote("rehearse: true runs migrations only on empty tables",
@@ -87,7 +87,7 @@ func checkBuildTimeout(ctx context.Context, report checkReport, project *vercel.
 func (ic installationChecker) checkOlderState(report checkReport, facts stateDatabaseFacts) {
 	_, err := os.Stat(ic.ResolvePath(config.VariablesRecordFile))
 	ranWithoutVariables := facts.HasAudit && errors.Is(err, fs.ErrNotExist)
-	if ic.HasLeadsVariable && ranWithoutVariables {
+	if ic.Advisor.UsesVariables && ranWithoutVariables {
 		checkReport{"variables", report.findings}.addWarning(
 			"the next dbbot serve --wait applies them, and leads whom DBBOT_LEADS does not name lose their rights",
 			"Compare your host's variables with "+config.DefaultFile+" first.")

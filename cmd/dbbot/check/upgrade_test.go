@@ -71,7 +71,7 @@ func TestCheckNamesOpenStepsOfTheConfiguration(t *testing.T) {
 		testkit.FailOnError(t, err)
 
 		expectStep(t, test.want, func(report checkReport) {
-			checkRecommendedSettings(report, cfg.Databases[0])
+			installationChecker{cfg}.checkRecommendedSettings(report, cfg.Databases[0])
 			installationChecker{cfg}.checkPolicySteps(report, cfg.Databases[0])
 		})
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/dbbot/dbbot/ops/pg/amazon"
 	"github.com/dbbot/dbbot/ops/rules/policy"
 	"github.com/dbbot/dbbot/ops/status/postgres"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 // DefaultFile is the configuration file that is read without --config, if it exists.
@@ -64,8 +65,9 @@ type Config struct {
 	environmentSecrets        []ops.Secret  `yaml:"-"` // secrets from the environment
 	MinServerTimeout          time.Duration `yaml:"-"` // DBBOT_MIN_TIMEOUT: dbbot waits at least this long for each server
 	AppRedisURL               ops.Secret    `yaml:"-"` // the Redis of an application's file of variables, which dbbot only reads
-	HasLeadsVariable          bool          `yaml:"-"`
 	IsStateURLFromEnvironment bool          `yaml:"-"` // the file has no state.url
+
+	Advisor hostvar.Advisor `yaml:"-"`
 
 	tokenVariables map[string]string `yaml:"-"` // by setting: the variable that the file names for a token
 

@@ -201,7 +201,7 @@ func (c *checker) checkBackup(path string, b Backup) {
 		c.addFault(path+".encrypt_to", problem, fix)
 	}
 	if _, err := age.ParseIdentities(strings.NewReader(b.Identity.Reveal())); b.Identity != "" && err != nil {
-		c.addFault(path+".identity", "is not an age identity", hostvar.Choose(
+		c.addFault(path+".identity", "is not an age identity", c.config.Advisor.Choose(
 			"Set "+hostvar.AgeIdentity+" to the whole line of age-keygen that begins with AGE-SECRET-KEY.",
 			"Write ${NAME}. Set NAME to the private key from `age-keygen`, or NAME_FILE to the file with that key."))
 	}
@@ -278,8 +278,8 @@ func (b *Backup) applyKey(ofInstallation ops.Secret) {
 }
 
 // AdviseEncryption says how to encrypt backups that are not encrypted.
-func AdviseEncryption() string {
-	return hostvar.Advise(hostvar.AgeIdentity, "Run `dbbot init --encrypt`, which creates a key.")
+func (c Config) AdviseEncryption() string {
+	return c.Advisor.Advise(hostvar.AgeIdentity, "Run `dbbot init --encrypt`, which creates a key.")
 }
 
 // CanDecrypt reports whether Identity belongs to one of the keys in EncryptTo.

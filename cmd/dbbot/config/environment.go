@@ -171,7 +171,7 @@ func (c *Config) readEnvironmentSecrets(env Environment, needs Need, faults *Fau
 	token := env.readSecret("GIT_TOKEN", faults)
 	key := env.readSecret("GIT_SSH_KEY", faults)
 
-	c.HasLeadsVariable = env.HasLeads()
+	c.Advisor.UsesVariables = env.HasLeads()
 
 	c.environmentSecrets = append(c.environmentSecrets, identity, token, key, c.Redis.URL, c.AppRedisURL)
 	for i, d := range c.Databases {

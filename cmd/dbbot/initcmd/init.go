@@ -108,11 +108,13 @@ type setupRun struct {
 	isUnattended bool   // nobody can answer, so the variables are the consent
 	isFirstStart bool   // the variables set up a new installation
 	unlockFolder func() // lets a waiting dbbot read the configuration
+
+	advisor hostvar.Advisor // whoever types `dbbot init` has a shell, so only unattended runs name variables
 }
 
 // Run asks for everything that is not known yet, in the order in which people can answer, and does the work itself.
 func (c Command) Run(ctx context.Context, p *terminal.Process) error {
-	if err := c.checkFlags(); err != nil {
+	if err := c.checkFlags(hostvar.Advisor{}); err != nil {
 		return err
 	}
 	if c.Dir == "" {
@@ -222,15 +224,15 @@ var errInterrupted = &ops.Error{
 	Message: "The setup has stopped.", Hint: "Run the same command again. It keeps the tokens and all finished steps.",
 }
 
-func (c Command) checkFlags() error {
+func (c Command) checkFlags(advisor hostvar.Advisor) error {
 	_, areColumnsValid := parseColumns(c.Hide)
-	hide := hostvar.Choose(hostvar.Hide, "--hide")
+	hide := advisor.Choose(hostvar.Hide, "--hide")
 	switch {
 	case c.Repository != "" && c.Migrations != "":
 		return terminal.NewUsageError("--repository and --migrations both say where the migrations are.", "Remove one of them.")
 	case c.Hide != "" && c.Query == "":
-		return terminal.NewUsageError(hide+" needs "+hostvar.Choose(hostvar.Query, "--query")+".",
-			hostvar.Advise(hostvar.Query, "Add --query with a group, such as --query leads."))
+		return terminal.NewUsageError(hide+" needs "+advisor.Choose(hostvar.Query, "--query")+".",
+			advisor.Advise(hostvar.Query, "Add --query with a group, such as --query leads."))
 	case c.StagingBranch != "" && !c.Staging:
 		return terminal.NewUsageError("--staging-branch needs --staging.", "Add --staging.")
 	case !areColumnsValid:

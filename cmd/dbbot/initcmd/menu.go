@@ -30,10 +30,10 @@ func (s *setupRun) mentionFeaturesToScript(context.Context) error {
 
 	if linked := findLinkedProjects(); len(linked) > 0 && s.canAddReleases() {
 		fmt.Fprintf(s.process.Stderr, "Found %s. %s\n", ops.PrintableName(linked[0].source),
-			hostvar.Advise(hostvar.Vercel, "To set up releases, run dbbot init at a terminal, or add --vercel."))
+			s.advisor.Advise(hostvar.Vercel, "To set up releases, run dbbot init at a terminal, or add --vercel."))
 	}
 	if s.cfg.Policy != nil && s.remainingTask == "" && lacksQueries(s.listDatabases()[0].Database) {
-		fmt.Fprintln(s.process.Stderr, "/db query is off.", hostvar.Advise(hostvar.Query,
+		fmt.Fprintln(s.process.Stderr, "/db query is off.", s.advisor.Advise(hostvar.Query,
 			"To let people read rows, add --query with their group, such as --query leads."))
 	}
 	return nil

@@ -46,7 +46,7 @@ func (s *setupRun) findMigrations(ctx context.Context) (found planner.Folder, er
 	if s.Repository != "" {
 		folders := s.searchTypedRepository(ctx, s.Repository)
 		if len(folders) == 0 && !s.isRepositoryRead {
-			option := hostvar.Choose(hostvar.Repository, "--repository")
+			option := s.advisor.Choose(hostvar.Repository, "--repository")
 			return found, terminal.NewUsageError(option+" leads to no migrations.", s.adviseUnreadRepository())
 		}
 		return s.chooseMigrations(folders, nil), nil
@@ -99,7 +99,7 @@ func (s *setupRun) chooseMigrations(folders []planner.Folder, searchError error)
 
 	terminal.PrintError(s.process.Stderr, searchError)
 	fmt.Fprintln(s.process.Stderr, "No migrations are configured.",
-		hostvar.Advise(hostvar.Repository, "To add them, run: dbbot init --migrations FOLDER"))
+		s.advisor.Advise(hostvar.Repository, "To add them, run: dbbot init --migrations FOLDER"))
 	return none
 }
 

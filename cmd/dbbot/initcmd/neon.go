@@ -54,7 +54,7 @@ func (s *setupRun) addNeonAPI(ctx context.Context, prompt prompter) error {
 		}
 		if key == "" {
 			fmt.Fprintf(s.process.Stderr, "Without Neon's API key, %s gets no restore points and no alarms. %s\n",
-				d.Name, hostvar.Advise(hostvar.NeonKey, "To add it, set NEON_API_KEY and run dbbot init again."))
+				d.Name, s.advisor.Advise(hostvar.NeonKey, "To add it, set NEON_API_KEY and run dbbot init again."))
 			return nil
 		}
 		if s.NeonAPI != "" && s.cfg.Platform.Neon.API == "" {

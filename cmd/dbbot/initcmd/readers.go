@@ -74,7 +74,7 @@ func (s *setupRun) findReaders(ctx context.Context, flag string) (found readers,
 	ids := ops.Map(people, func(person ops.Person) string { return person.ID.User })
 	chosen, problem := matchNames(listNames(people), ids, strings.Join(names, ","))
 	if problem != "" {
-		return readers{}, terminal.NewUsageError(problem+" in "+hostvar.Choose(hostvar.Query, "--query")+".",
+		return readers{}, terminal.NewUsageError(problem+" in "+s.advisor.Choose(hostvar.Query, "--query")+".",
 			"Name "+policy.JoinWithOr(s.listGroups())+". For a person, write the whole name or the member id.")
 	}
 

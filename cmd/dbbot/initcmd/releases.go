@@ -72,7 +72,7 @@ func (s *setupRun) canAddReleases() bool {
 
 // addReleases adds the application at Vercel that uses the production database, unless there are applications already.
 func (s *setupRun) addReleases(ctx context.Context) error {
-	option := hostvar.Choose(hostvar.Vercel, "--vercel")
+	option := s.advisor.Choose(hostvar.Vercel, "--vercel")
 	if !s.canAddReleases() {
 		fmt.Fprintln(s.process.Stderr, option,
 			"has no effect: it adds only the first application, and only for a production database.")

@@ -14,7 +14,6 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/pg/connect"
 	"github.com/dbbot/dbbot/ops/status/postgres"
-	"github.com/dbbot/dbbot/ops/text/hostvar"
 	"github.com/dbbot/dbbot/ops/text/shell"
 
 	"github.com/jackc/pgx/v5"
@@ -151,7 +150,7 @@ func (s *setupRun) planRoles(ctx context.Context, d databaseSetup, roles ownRole
 			continue
 		}
 		if plan.addresses[account.Duty] == "" {
-			return plan, newMissingLoginError(account.Role)
+			return plan, s.newMissingLoginError(account.Role)
 		}
 		if isOwner {
 			plan.ownRole = account.Role
@@ -192,9 +191,9 @@ func (s *setupRun) assignVariables(d config.Database, addresses map[string]strin
 	return variables, secrets
 }
 
-func newMissingLoginError(role string) error {
+func (s *setupRun) newMissingLoginError(role string) error {
 	return terminal.NewUsageError("dbbot needs the login of "+ops.PrintableName(role)+", which owns this database. No password was changed.",
-		hostvar.Choose("Use the connection string of that role.",
+		s.advisor.Choose("Use the connection string of that role.",
 			"Run dbbot init again with the connection string of that role."))
 }
 

@@ -37,7 +37,7 @@ func SetUpFromVariables(ctx context.Context, p *terminal.Process, dir string) er
 			*variable.flag = s.read(variable.name)
 		}
 	}
-	if err := s.checkFlags(); err != nil {
+	if err := s.checkFlags(s.advisor); err != nil {
 		return err
 	}
 	if err := s.runUnattended(ctx, marker); err != nil {
@@ -58,6 +58,7 @@ func (c Command) beginUnattended(ctx context.Context, p *terminal.Process) (*set
 	s, err := c.begin(ctx, &withoutTerminal)
 	if err == nil {
 		s.isUnattended, s.prompt.isSilent = true, true
+		s.advisor.UsesVariables = true
 	}
 	return s, err
 }

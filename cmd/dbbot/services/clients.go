@@ -30,6 +30,7 @@ func MigrationFolders(c config.Config) map[string]planner.Folder {
 				URL: g.URL, Branch: g.Branch, User: g.User, Token: g.Token, Key: g.Key,
 				GitHubAPI:     g.GitHubAPI,
 				TokenVariable: c.GitTokenVariable(d),
+				Advisor:       c.Advisor,
 			}
 			if repositories[settings] == nil {
 				repositories[settings] = git.New(settings)
@@ -58,6 +59,7 @@ func VercelConfig(c config.Config, a config.App) vercel.Config {
 		APIURL: c.Platform.Vercel.API, Token: c.VercelToken(a), Team: team, Project: project,
 		Repository: repository, IsStaged: a.Vercel.Staged,
 		TokenVariable: c.VercelTokenVariable(a),
+		Advisor:       c.Advisor,
 	}
 
 	for _, d := range ops.Filter(c.Databases, func(d config.Database) bool { return d.Name == a.Database }) {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 type Config struct {
@@ -30,6 +31,7 @@ type Config struct {
 	GitHubAPI string
 	// TokenVariable is for advice. The default is DefaultTokenVariable.
 	TokenVariable string
+	Advisor       hostvar.Advisor
 }
 
 // Repository is one branch of a repository, and reads all folders in it. It is safe for concurrent use.

@@ -11,7 +11,6 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/platform/rest"
-	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 // DefaultTokenVariable has the token, unless the configuration names another variable.
@@ -21,7 +20,7 @@ const DefaultTokenVariable = "GIT_TOKEN"
 func (c Config) TokenSource() ops.TokenSource {
 	source := ops.TokenSource{
 		Variable:      cmp.Or(c.TokenVariable, DefaultTokenVariable),
-		IsAskedByInit: !hostvar.IsInUse(),
+		IsAskedByInit: !c.Advisor.UsesVariables,
 	}
 	if link := c.FormatNewTokenLink(); link != "" {
 		source.Origin = "Create it at " + link + " and select the repository. An organization may have to approve it."

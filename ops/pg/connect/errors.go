@@ -237,9 +237,8 @@ func (o Options) ExplainError(err error) *ops.Error {
 	case code == pgerrcode.InvalidPassword && o.hasPlaceholderPassword():
 		fix = "It looks like a placeholder, or still has its brackets: write only the password. Otherwise: " + fix
 	case code == pgerrcode.InvalidPassword && o.isLoginOfConfiguredDatabase():
-		const variables = hostvar.DatabaseURL + " or " + hostvar.StagingURL
-		fix = hostvar.Choose("If the owner has a new password, put it into "+variables+" at dbbot's host.",
-			"To store a new password, run `dbbot init` on dbbot's server. Without init: "+fix)
+		fix = "To store a new password, run `dbbot init` on dbbot's server. At a host such as Fly, change " +
+			hostvar.DatabaseURL + " or " + hostvar.StagingURL + ". Otherwise: " + fix
 	case code == ops.UnknownAuthority, code == wantsClearPassword:
 		fix += o.authorityHint()
 	}

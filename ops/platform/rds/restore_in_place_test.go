@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/ops/pg/amazon"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
 )
@@ -275,12 +276,12 @@ func TestRDSRestoreHistoryReturnsRetentionAndOutageWarnings(t *testing.T) {
 	past, err = newTestServer(t, newEmulator(false, 7)).ReadHistory(t.Context())
 	hasAutomaticPoint := len(past.Points) == 1 && past.Points[0].IsAutomatic
 	if err != nil || past.Scope != "the instance orders" || past.NewPointKind != restorepoint.TimePoint || !hasAutomaticPoint ||
-		past.Finding().Severity != ops.OK {
+		past.Finding(hostvar.Advisor{}).Severity != ops.OK {
 		t.Errorf("history = %+v, %v, want OK with time points and one automatic snapshot", past, err)
 	}
 	past, err = newTestServer(t, newEmulator(false, 0)).ReadHistory(t.Context())
 	if err != nil || past.NewPointKind != restorepoint.SnapshotPoint || !past.EarliestMoment.IsZero() ||
-		past.Finding().Severity != ops.Critical {
+		past.Finding(hostvar.Advisor{}).Severity != ops.Critical {
 		t.Errorf("history without backups = %+v, %v, want critical, with snapshots only", past, err)
 	}
 	tooOld := restorepoint.Point{At: time.Now().Add(-48 * time.Hour)}

@@ -160,7 +160,7 @@ func (h History) KeepsNewPointForWeek() bool {
 const minSafeWindow = 62 * time.Hour
 
 // Finding says whether the service keeps enough of the past.
-func (h History) Finding() ops.Finding {
+func (h History) Finding(advisor hostvar.Advisor) ops.Finding {
 	f := ops.Finding{Topic: ops.Topic{Title: "Backups of " + h.Service}, Severity: ops.OK}
 	plan := ""
 	if h.Plan != "" {
@@ -171,7 +171,7 @@ func (h History) Finding() ops.Finding {
 	case h.EarliestMoment.IsZero() && len(h.Points) == 0:
 		f.Severity, f.Summary = ops.Critical, h.Service+" keeps no backups of "+h.Scope+plan
 		f.Fix = ops.Words("Turn on backups at " + h.Service + ", or let dbbot take them: set " +
-			hostvar.Choose(hostvar.Backups, "backup: {store: …} for the database") + ".")
+			advisor.Choose(hostvar.Backups, "backup: {store: …} for the database") + ".")
 		f.Why = "Lost data cannot be recovered."
 	case h.NoCopyReason != "" && h.NoRestoreReason != "":
 		f.Severity, f.Summary = ops.Warning, h.Service+" keeps backups, but dbbot cannot restore them"+plan

@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 func newTestProject(t *testing.T, s *emulator.Supabase) *Project {
@@ -39,7 +40,7 @@ func TestSupabaseRestoreIsRefusedWithoutPointInTimeRecovery(t *testing.T) {
 	if err != nil || past.NewPointKind != restorepoint.NoPoint || past.NoRestoreReason == "" || len(past.Points) != 1 {
 		t.Errorf("history = %+v, %v, want one backup, no restore points and no restore", past, err)
 	}
-	if past.Finding().Severity != ops.Warning {
+	if past.Finding(hostvar.Advisor{}).Severity != ops.Warning {
 		t.Errorf("history = %+v, %v, want a warning", past, err)
 	}
 	if _, err := p.EnsureCanRestoreNow(t.Context(), "x", time.Now(), func(string) {}); err == nil {
@@ -59,7 +60,8 @@ func TestSupabaseRestoreIsRefusedForPausedProject(t *testing.T) {
 		s.Paused = true
 		p := newTestProject(t, s)
 		past, err := p.ReadHistory(t.Context())
-		if f := past.Finding(); err != nil || f.Severity != ops.Warning || !strings.Contains(f.Fix.Verbatim(), "is paused") {
+		f := past.Finding(hostvar.Advisor{})
+		if err != nil || f.Severity != ops.Warning || !strings.Contains(f.Fix.Verbatim(), "is paused") {
 			t.Errorf("finding = %+v, %v, want a warning that the project is paused", f, err)
 		}
 		err = p.RestoreInPlace(t.Context(), restorepoint.Point{At: time.Now().Add(-time.Hour)}, "x", func(string) {})

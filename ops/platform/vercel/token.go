@@ -7,7 +7,6 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/platform/rest"
-	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 // defaultTokenVariable has the token, unless the configuration names another variable.
@@ -15,7 +14,10 @@ const defaultTokenVariable = "VERCEL_TOKEN"
 
 // TokenSource says how people replace the token.
 func (c Config) TokenSource() ops.TokenSource {
-	return ops.TokenSource{Variable: cmp.Or(c.TokenVariable, defaultTokenVariable), IsAskedByInit: !hostvar.IsInUse()}
+	return ops.TokenSource{
+		Variable:      cmp.Or(c.TokenVariable, defaultTokenVariable),
+		IsAskedByInit: !c.Advisor.UsesVariables,
+	}
 }
 
 // TryToken reads the project. expiresAt is zero if the token does not expire, or if Vercel does not tell.

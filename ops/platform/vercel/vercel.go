@@ -14,6 +14,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/platform/rest"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 // DefaultAPIURL is Vercel's own API.
@@ -26,6 +27,7 @@ type Config struct {
 	Project string     // id (prj_…) or name
 
 	TokenVariable string // for advice; default: VERCEL_TOKEN
+	Advisor       hostvar.Advisor
 
 	Repository StatusWriter // of the migrations; may be nil
 	IsStaged   bool         // Vercel must not assign domains by itself, and dbbot promotes each build

@@ -6,7 +6,6 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	access "github.com/dbbot/dbbot/ops/status/redis"
-	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 // Ping checks whether Redis answers, also if the breaker is open. The error is an *ops.Error.
@@ -14,7 +13,7 @@ func (c *Coordinator) Ping(ctx context.Context) error {
 	if c.shared == nil {
 		return &ops.Error{
 			Message: "No Redis is configured, so this process uses its own memory.",
-			Hint:    "Set " + hostvar.Choose(hostvar.RedisURL, "redis.url") + " to share limits between instances.",
+			Hint:    "Set redis.url to share limits between instances.",
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)

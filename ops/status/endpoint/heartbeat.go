@@ -17,8 +17,8 @@ const unknownCheckAnswer = "OK (not found)"
 
 // SendHeartbeat tells a monitoring service that dbbot works. Healthchecks, Better Stack and Uptime Kuma all accept a
 // GET. The path of the address is the secret, so errors contain neither the address nor the answer.
-func (c *Checker) SendHeartbeat(ctx context.Context, address ops.Secret) error {
-	setting := hostvar.Choose(hostvar.HeartbeatURL, "heartbeat_url")
+func (c *Checker) SendHeartbeat(ctx context.Context, address ops.Secret, advisor hostvar.Advisor) error {
+	setting := advisor.Choose(hostvar.HeartbeatURL, "heartbeat_url")
 	addressHint := "Check that the monitor is active, and copy its address into " + setting + " again."
 	target, err := url.Parse(address.Reveal())
 	if err != nil {

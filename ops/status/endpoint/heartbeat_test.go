@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 func TestHeartbeatReportsRefusalsWithoutItsAddress(t *testing.T) {
@@ -41,7 +42,7 @@ func TestHeartbeatReportsRefusalsWithoutItsAddress(t *testing.T) {
 				t.Error(err)
 			}
 		}))
-		err := NewChecker().SendHeartbeat(t.Context(), ops.Secret(monitor.URL+path))
+		err := NewChecker().SendHeartbeat(t.Context(), ops.Secret(monitor.URL+path), hostvar.Advisor{})
 		monitor.Close()
 
 		got := fmt.Sprint(err, errors.Unwrap(err))

@@ -2,11 +2,7 @@
 // edit a file, so all advice about a feature goes through this package.
 package hostvar
 
-import (
-	"sync/atomic"
-
-	"github.com/dbbot/dbbot/ops"
-)
+import "github.com/dbbot/dbbot/ops"
 
 // The variables. Package initcmd assigns each to its feature.
 const (
@@ -86,32 +82,26 @@ var values = map[string]string{
 // DescribeValue returns what people set a variable to.
 func DescribeValue(name string) string { return values[name] }
 
-// inUse belongs to the process, like the variables themselves.
-var inUse atomic.Bool
-
-// SetInUse says whether variables configure this installation. The program calls it once, at its start.
-func SetInUse(isInUse bool) { inUse.Store(isInUse) }
-
-// IsInUse reports whether variables configure this installation.
-func IsInUse() bool { return inUse.Load() }
+// Advisor words advice for the way in which an installation is configured. Its zero value is for a server with a shell.
+type Advisor struct{ UsesVariables bool }
 
 // Choose returns the text for the way in which this installation is configured.
-func Choose(withVariables, otherwise string) string {
-	if IsInUse() {
+func (a Advisor) Choose(withVariables, otherwise string) string {
+	if a.UsesVariables {
 		return withVariables
 	}
 	return otherwise
 }
 
 // Advise returns a sentence that names the variable, if variables configure this installation.
-func Advise(name, otherwise string) string {
-	return Choose("At dbbot's host, set "+name+" to "+DescribeValue(name)+".", otherwise)
+func (a Advisor) Advise(name, otherwise string) string {
+	return a.Choose("At dbbot's host, set "+name+" to "+DescribeValue(name)+".", otherwise)
 }
 
 // AdviseForProduction is Advise for the variables that do not apply to staging.
-func AdviseForProduction(target ops.Target, name, otherwise string) string {
+func (a Advisor) AdviseForProduction(target ops.Target, name, otherwise string) string {
 	if !target.IsProduction() {
 		return otherwise
 	}
-	return Advise(name, otherwise)
+	return a.Advise(name, otherwise)
 }

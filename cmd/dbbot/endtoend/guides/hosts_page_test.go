@@ -60,8 +60,6 @@ func (st *shopTeam) deployWithVariables(given map[string]string) {
 		}
 	}
 
-	hostvar.SetInUse(true)
-	t.Cleanup(func() { hostvar.SetInUse(false) })
 	process := &terminal.Process{Env: configtest.NewEnvironment(vars), Stdout: t.Output(), Stderr: t.Output()}
 	dir := filepath.Dir(st.World.File)
 	testkit.FailOnError(t, initcmd.SetUpFromVariables(t.Context(), process, dir))

@@ -110,7 +110,8 @@ func TestRehearsalIsRefusedForUnsafeOrUnreachableServers(t *testing.T) {
 			func(o *Options) { o.SameServerURL = ops.Secret(clustertest.URLForRole(t, url, "keeper", "wrong-pass")) },
 			"The rehearsal server refused dbbot's password. " +
 				"To store a new password, run `dbbot init` on dbbot's server. " +
-				`Without init: Set the password of role "keeper" in restore_url`,
+				"At a host such as Fly, change DATABASE_URL or STAGING_DATABASE_URL. " +
+				`Otherwise: Set the password of role "keeper" in restore_url`,
 		},
 		{func(o *Options) {
 			o.ScratchServerURL = ops.Secret("postgres://nobody:hunter2@" + clustertest.UnusedAddress(t) + "/none")
