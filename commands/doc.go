@@ -20,8 +20,8 @@
 //
 // To add a question, copy /db extensions:
 //
-//  1. ops/status/postgres/sql/extensions.sql is one read-only SELECT that returns JSON. versions.go in that package
-//     has the columns that depend on the version.
+//  1. ops/status/postgres/sql/extensions.sql is one read-only SELECT that returns JSON.
+//     ops/status/postgres/versions.go has the columns that depend on the version.
 //  2. commands/command/catalog_databases.go declares the command. Build its buttons from this declaration.
 //  3. commands/databases/extensions.go turns the JSON into findings with checks.CheckReading. A command.Report makes
 //     the short answer and the details from them, with one verdict. databases.Commands lists the command.
@@ -33,8 +33,8 @@
 //	go test ./cmd/dbbot -run Tables -update
 //
 // ops/status/postgres only reads, and ops/status/postgres/checks judges. A check that several commands need goes into
-// the file of its subject there, and its topic into topics.go. For the status, list its query in buildStatusQueries
-// and its check in StatusFindings.
+// the file of its subject there, and its topic into ops/status/postgres/checks/topics.go. For the status, list its
+// query in buildStatusQueries and its check in StatusFindings.
 //
 // A new service is a field of Services, which cmd/dbbot/app/tools.go fills. NewTools hands it to the subjects. A
 // background task belongs in bot/clock/task_list.go, so that its failures are reported.

@@ -175,8 +175,8 @@ func (t *transaction) scanPendingWork(kind approval.WorkKind) func(pgx.Row) erro
 	}
 }
 
-// notifyWorkers tells every instance about the work (job/tasks.go) when the transaction commits. FindOrphanedWork
-// finds work whose notification was lost.
+// notifyWorkers tells every instance about the work (ops/state/job/tasks.go) when the transaction commits.
+// FindOrphanedWork finds work whose notification was lost.
 func notifyWorkers(batch *pgx.Batch, work []approval.Work) {
 	notifications := ops.Map(work, func(w approval.Work) string { return fmt.Sprint(w.Kind, " ", w.ID) })
 	batch.Queue("SELECT pg_notify('dbbot_work', work) FROM unnest($1::text[]) work", notifications)
