@@ -131,7 +131,7 @@ func (m migrationPreview) rehearsalFailureSection() *answer.Section {
 		section.Lines = append(section.Lines, answer.PlainText("PostgreSQL's hint: "+f.Hint))
 	}
 
-	doubt := f.Doubt + " It may still succeed, so check it before you approve."
+	doubt := f.Doubt + " This statement may still succeed, so check it before you approve."
 	if f.Certain {
 		doubt = "The real database would also refuse it."
 	}

@@ -76,7 +76,15 @@ func TestTitleNamesWorstChangeAndItsTable(t *testing.T) {
 			"ALTER SEQUENCE s AS bigint; ALTER TABLE a ALTER id TYPE bigint",
 			"Change the type of column a.id and run ALTER SEQUENCE statement",
 		},
-		{"ALTER FUNCTION f() STABLE; UPDATE a SET x = 1", "Update rows of table a and run ALTER FUNCTION statement"},
+		{"ALTER FUNCTION f() STABLE; UPDATE a SET x = 1", "Update rows of table a and change function f"},
+		{"ALTER PROCEDURE public.p(int) SET search_path = ''", "Change procedure p"},
+		{
+			"ALTER FUNCTION s.f() STABLE; ALTER FUNCTION g STRICT; ALTER FUNCTION h(text) SECURITY INVOKER",
+			"Change function s.f and 2 other functions",
+		},
+		{"COMMENT ON CONSTRAINT k ON a IS 'x'", "Comment on constraint a.k"},
+		{"COMMENT ON STATISTICS s IS 'x'", "Comment on statistics s"},
+		{"COMMENT ON MATERIALIZED VIEW v IS 'x'", "Comment on materialized view v"},
 		{
 			"ALTER SCHEMA s OWNER TO b; ALTER TABLE a RENAME x TO y",
 			"Rename column a.x to y and run ALTER SCHEMA statement",
@@ -264,5 +272,18 @@ func TestTitleOmitsColumnThatEndsWithItsOldDefinition(t *testing.T) {
 	got := summarize(require + addOther).MarkHarmful(harmful).OmitKeptColumns(isKept).Title("Apply")
 	if !strings.HasPrefix(got, "Set NOT NULL on column a.x") {
 		t.Errorf("got %q, want the statement that causes a warning", got)
+	}
+}
+
+func TestTitleDoesNotBlameComments(t *testing.T) {
+	const (
+		create  = "CREATE FUNCTION f() RETURNS int LANGUAGE sql AS 'SELECT 1';"
+		comment = "COMMENT ON FUNCTION f IS 'One';"
+	)
+
+	got := summarize(create + comment).MarkHarmful(script.Parse([]byte(comment)).Statements).Title("Apply")
+
+	if want := "Create function f and comment on function f"; got != want {
+		t.Errorf("title = %q, want %q", got, want)
 	}
 }

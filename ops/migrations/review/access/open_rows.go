@@ -26,13 +26,27 @@ func (r *review) checkOpenPolicies() {
 			}
 
 			f := Finding{Table: o.Key, Why: publicKeyWarning(roles), SaferSQL: "-- compare a column with auth.uid() in the policy"}
-			danger := fmt.Sprintf("%s can change or delete rows of other users in %s.", formatRoleList(roles), schema.DisplayName(o.Key))
+			danger := fmt.Sprintf("%s can %s rows of other users in %s.",
+				formatRoleList(roles), r.nameOpenedWrites(o, policy, roles), schema.DisplayName(o.Key))
 			name := ops.PrintableName(policy.Name)
 			f.Plural = NewPlural(danger+" These policies do not ask who calls:", f.Why, name)
 			cause := r.findCause(o.Key, func(c schema.AccessChange) bool { return hasPolicy(c.After, policy) && !hasPolicy(c.Before, policy) })
 			r.addFinding(f.withMessage("%s The policy %s does not ask who calls.", danger, name), cause)
 		}
 	}
+}
+
+func (r *review) nameOpenedWrites(o changedObject, policy schema.Policy, roles []string) string {
+	isOpened := func(privilege string) bool {
+		return slices.ContainsFunc(roles, func(role string) bool { return r.opensSomeRows(o, policy, role, privilege) })
+	}
+	switch {
+	case !isOpened("DELETE"):
+		return "change"
+	case !isOpened("UPDATE"):
+		return "delete"
+	}
+	return "change or delete"
 }
 
 // listAPIRoles returns nothing for a database that is not at Supabase.

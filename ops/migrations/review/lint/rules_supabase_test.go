@@ -38,15 +38,17 @@ func expectWarnings(t *testing.T, history string, wantBySQL map[string]string) {
 func TestPolicyThatLetsAllCallersChangeSameRowsIsWarning(t *testing.T) {
 	history := createProtected("files", "bucket text, name text, owner uuid", "USING (owner = auth.uid())")
 	const policy = "CREATE POLICY p ON files "
-	const warning = "authenticated can change or delete rows of other users in files. The policy p does not ask who calls."
+	const warning = "authenticated can delete rows of other users in files. The policy p does not ask who calls."
+	ofUpdate := strings.Replace(warning, "delete", "change", 1)
+	ofBoth := strings.Replace(warning, "delete", "change or delete", 1)
 
 	expectWarnings(t, history, map[string]string{
 		policy + "FOR DELETE TO authenticated USING (bucket = 'images')":                         warning,
-		policy + "FOR UPDATE USING (bucket = 'images' AND auth.role() = 'authenticated')":        warning,
+		policy + "FOR UPDATE USING (bucket = 'images' AND auth.role() = 'authenticated')":        ofUpdate,
 		policy + "FOR DELETE USING ((storage.foldername(name))[1] = 'a' AND auth.uid() NOTNULL)": warning,
 		policy + "FOR DELETE TO authenticated USING (owner = auth.uid() OR owner IS NULL)":       warning,
 		"CREATE POLICY p ON storage.objects FOR DELETE TO authenticated USING (bucket_id = 'a')": strings.Replace(warning, "files", "storage.objects", 1),
-		policy + "USING (bucket = 'images')":                                                     "anon and " + warning,
+		policy + "USING (bucket = 'images')":                                                     "anon and " + ofBoth,
 
 		policy + "FOR SELECT USING (bucket = 'images')":                                                 "",
 		policy + "FOR INSERT TO authenticated WITH CHECK (bucket = 'images')":                           "",

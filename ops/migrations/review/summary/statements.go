@@ -165,6 +165,8 @@ func describeOtherStatement(s script.Statement) change {
 	case len(n.GetVacuumStmt().GetRels()) == 1:
 		table := n.GetVacuumStmt().GetRels()[0].GetVacuumRelation().GetRelation()
 		return change{maintain, s.Tag, "on " + relationName(table)}
+	case n.GetAlterFunctionStmt() != nil:
+		return change{alter, noun, joinName(sqltree.StringValues(n.GetAlterFunctionStmt().GetFunc().GetObjname())...)}
 	case n.GetDoStmt() != nil:
 		return change{action: run, noun: "DO block"}
 	case verb == "CREATE":
@@ -189,11 +191,12 @@ func nounOfTag(tag string) string {
 	return strings.ToLower(noun)
 }
 
+// parserNouns replaces the parser's short names by those of SQL.
+var parserNouns = strings.NewReplacer("OBJECT_", "", "MATVIEW", "materialized view", "TABCONSTRAINT", "constraint",
+	"DOMCONSTRAINT", "constraint", "STATISTIC_EXT", "statistics", "_", " ")
+
 func objectNoun(kind pg.ObjectType) string {
-	if kind == pg.ObjectType_OBJECT_MATVIEW {
-		return "materialized view"
-	}
-	return strings.ToLower(strings.ReplaceAll(strings.TrimPrefix(kind.String(), "OBJECT_"), "_", " "))
+	return strings.ToLower(parserNouns.Replace(kind.String()))
 }
 
 func objectName(n *pg.Node) string {

@@ -42,7 +42,7 @@ func OfScripts(scripts ...script.Script) Summary {
 func (s Summary) MarkHarmful(statements []script.Statement) Summary {
 	isHarmful := map[change]bool{}
 	for _, c := range OfScripts(script.Script{Statements: statements}).changes {
-		isHarmful[c.change] = true
+		isHarmful[c.change] = c.action != comment // it may be the last statement that names a broken object
 	}
 
 	changes := slices.Clone(s.changes)
