@@ -52,6 +52,7 @@ type changeRequest struct {
 	request     approval.Request
 	series      approval.Request // the series whose approvals count; zero if the request needs its own
 	isFromAgent bool
+	partial     *command.PartialAnswer // nil unless a person waits for the plan
 }
 
 // requesterName is for the audit record.

@@ -11,14 +11,15 @@ import (
 func (c *changeRequest) planChange() (command.PlannedChange[json.RawMessage], error) {
 	timeoutText := fmt.Sprintf("“%s” could not be planned in time. No request was created.", c.call.Path)
 	return runWithDeadline(c.interaction, timeoutText, func() (command.PlannedChange[json.RawMessage], error) {
-		return c.call.Change.Plan(c.ctx)
+		return c.call.Change.Plan(command.WithPartialAnswer(c.ctx, c.partial))
 	})
 }
 
 func (c *changeRequest) showPlanningProgress() (stop func()) {
 	database := answer.ShortName(c.call.Targets[0].Database)
 	text := answer.Textf("If you see no result yet, %s checking what this would do to %s.", WaitingText, database)
-	return c.showProgress(command.NewPartialAnswer(nil), text)
+	c.partial = command.NewPartialAnswer(nil)
+	return c.showProgress(c.partial, text)
 }
 
 // followRedirect returns the change that does the work of a call, which is usually the same one.

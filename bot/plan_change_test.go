@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/bot/chat"
+	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 )
@@ -49,4 +50,31 @@ func TestWaitingMessageIsNotTheLastOneAfterClick(t *testing.T) {
 		click := chat.Location{Team: testTeam, Channel: "C0ORDERS", MessageTimestamp: "1.1"}
 		expectLines(t, w.requestChangeIn("U0ANA", "up orders", click), planningReply, "Your request #1 is posted.")
 	})
+}
+
+func TestPreviewIsShownAfterTwoSecondsOrWhenItArrives(t *testing.T) {
+	const preview, posted = "Not checked yet", "Your request #1 is posted."
+	for name, tt := range map[string]struct {
+		beforePreview, afterPreview time.Duration
+		want                        []string
+	}{
+		"quick plan":    {0, time.Second, []string{""}},
+		"early preview": {time.Second, time.Minute, []string{preview, posted}},
+		"late preview":  {3 * time.Second, time.Second, []string{planningReply, preview, posted}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newChangeFixture(t)
+				w.plan = func(ctx context.Context) (command.PlannedChange[json.RawMessage], error) {
+					ops.Sleep(ctx, tt.beforePreview)
+					command.SetPreview(ctx, func() answer.View { return answer.View{Title: preview} })
+					ops.Sleep(ctx, tt.afterPreview)
+					return newPlan("to version 7"), ctx.Err()
+				}
+
+				click := chat.Location{Team: testTeam, Channel: "C0ORDERS", MessageTimestamp: "1.1"}
+				expectLines(t, w.requestChangeIn("U0ANA", "up orders", click), tt.want...)
+			})
+		})
+	}
 }

@@ -68,13 +68,13 @@ func (i *interaction) sendWaitingMessages(ctx context.Context, partial *command.
 		case <-partial.HasReport():
 		case <-ctx.Done():
 		}
-		if !ops.Sleep(ctx, waitingDelay) {
+		if !partial.HasPreview() && !ops.Sleep(ctx, waitingDelay) { // more reports may follow
 			return
 		}
 	}
 
 	note := answer.Textf("If you see no complete answer yet, %s reading.", WaitingText)
-	i.sendView(i.sendWaitingMessage, partial.BuildView().WithNotes(note))
+	i.hasWaited = i.sendView(i.sendWaitingMessage, partial.BuildView().WithNotes(note)) || i.hasWaited
 }
 
 // runWithDeadline stops waiting for a question or a plan after the interaction's deadline, even if it ignores its context.

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"context"
 	"maps"
 	"sync"
 	"time"
@@ -19,6 +20,20 @@ type PartialAnswer struct {
 	mu           sync.Mutex
 	question     ReportQuestion
 	buildReports map[ops.Target]func() Report
+	buildPreview func() answer.View // replaces the reports; may be nil
+}
+
+type partialAnswerKey struct{}
+
+// WithPartialAnswer returns a context in which SetPreview reaches p.
+func WithPartialAnswer(ctx context.Context, p *PartialAnswer) context.Context {
+	return context.WithValue(ctx, partialAnswerKey{}, p)
+}
+
+// SetPreview stores what a plan knows before its slow checks. It does nothing if nobody waits for a partial answer.
+func SetPreview(ctx context.Context, buildPreview func() answer.View) {
+	p, _ := ctx.Value(partialAnswerKey{}).(*PartialAnswer)
+	p.update(func() { p.buildPreview = buildPreview })
 }
 
 func NewPartialAnswer(targets []ops.Target) *PartialAnswer {
@@ -28,26 +43,40 @@ func NewPartialAnswer(targets []ops.Target) *PartialAnswer {
 // SetReport stores what is known about a database. Most questions end before anybody sees it, so buildReport runs only on
 // demand. SetReport does nothing if p is nil.
 func (p *PartialAnswer) SetReport(question ReportQuestion, target ops.Target, buildReport func() Report) {
+	p.update(func() { p.question, p.buildReports[target] = question, buildReport })
+}
+
+func (p *PartialAnswer) update(change func()) {
 	if p == nil {
 		return
 	}
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(p.buildReports) == 0 {
+	if len(p.buildReports) == 0 && p.buildPreview == nil {
 		close(p.hasReport)
 	}
-	p.question, p.buildReports[target] = question, buildReport
+	change()
 }
 
-// HasReport returns a channel that is closed when the first report arrives.
+// HasReport returns a channel that is closed when the first report or a preview arrives.
 func (p *PartialAnswer) HasReport() <-chan struct{} { return p.hasReport }
 
-// BuildView returns a short answer without buttons. It needs at least one report.
+func (p *PartialAnswer) HasPreview() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.buildPreview != nil
+}
+
+// BuildView returns a short answer without buttons. It needs a report or a preview.
 func (p *PartialAnswer) BuildView() answer.View {
 	p.mu.Lock()
 	question, buildReports := p.question, maps.Clone(p.buildReports)
+	buildPreview := p.buildPreview
 	p.mu.Unlock()
+	if buildPreview != nil {
+		return buildPreview()
+	}
 
 	reports := ops.Map(p.targets, func(target ops.Target) Report {
 		if buildReport, isRead := buildReports[target]; isRead {

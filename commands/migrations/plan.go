@@ -36,6 +36,7 @@ func PlanCommand(t Tools) command.Command {
 		Answer: func(
 			ctx context.Context, asker command.Asker, question planQuestion, targets []ops.Target,
 		) (answer.View, error) {
+			ctx = command.WithPartialAnswer(ctx, asker.PartialAnswer)
 			wanted := question.wanted
 			mayMigrate := asker.IsAllowed(ops.RiskChange, targets[0])
 			wanted.skipsRehearsal = !mayMigrate && !asker.AtTerminal // the operator has the passwords anyway
@@ -130,6 +131,9 @@ func (t Tools) previewAndRehearseMigration(
 	a.undone = t.readUndoneFiles(ctx, a.DatabaseMigrations, listUpMigrations(a.steps))
 	if err := cmp.Or(a.checkRepeatedCommitsAreNamed(wanted), a.checkUndoneAreNamed(wanted)); err != nil {
 		return a, err
+	}
+	if !steps[0].Down {
+		command.SetPreview(ctx, a.buildUncheckedView) // it gets a copy of a
 	}
 	a.drift, a.driftErr = session.ReadDrift(ctx)
 

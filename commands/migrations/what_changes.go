@@ -59,6 +59,20 @@ func (m migrationPreview) addChangesAndSQL(short *answer.View, r reader) {
 	short.AddCode(sql.Title, sql.Text)
 }
 
+// buildUncheckedView says what would run, for a person who waits for the rehearsal. It has no verdict.
+func (m migrationPreview) buildUncheckedView() answer.View {
+	title, _ := formatTitles(m.steps, m.Result)
+	view := answer.NewShort(ops.Unknown, "Not checked yet: "+title)
+	count := ops.FormatCount(len(m.steps), "migration")
+	view.Lead = answer.Textf("dbbot checks what %s would do on %v.", count, requests.DescribeTarget(m.Target))
+	if sql := (answer.Code{Text: m.joinRedactedSQL()}); codeFitsMessage(sql) {
+		view.AddCode(sql.Title, sql.Text)
+	} else {
+		view.AddParagraph(ops.NoSeverity, m.listChanges(sql.Text)...)
+	}
+	return *view
+}
+
 // addChangesToDetails adds all that the rehearsal has shown to change.
 func (m migrationPreview) addChangesToDetails(view *answer.View) {
 	section := answer.Section{ID: "what_changes", Title: "What changes"}

@@ -8,8 +8,11 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/requests"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/review/compare"
 	"github.com/dbbot/dbbot/ops/migrations/review/definition"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
@@ -208,5 +211,25 @@ func TestRewrittenFunctionLeavesRoomForOthers(t *testing.T) {
 	got := formatCard(t, newComparedFixture(t, replaceRedeem, compare.Report{Definitions: changes}))
 	if want := "Function finish:\n  - FOR UPDATE\n  … 13 more lines"; !strings.Contains(got, want) {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
+	}
+}
+
+func TestPreviewHasWhatRunsButNeitherVerdictNorSecret(t *testing.T) {
+	t.Parallel()
+	s := NewMigrationFixture(t, planner.GolangMigrate, map[string]string{
+		"0003_a.up.sql": "SELECT 1;",
+		"0004_b.up.sql": "ALTER TABLE orders ADD note text;\nALTER ROLE web PASSWORD 'only for this test';",
+	})
+	partial := command.NewPartialAnswer(nil)
+	_, err := s.ParseChange(t, migrateUpOrders).Plan(command.WithPartialAnswer(t.Context(), partial))
+	if err != nil || !partial.HasPreview() {
+		t.Fatalf("want a preview, got the error %v", err)
+	}
+
+	view := partial.BuildView()
+	text := view.FormatText()
+	hasSQL := strings.Contains(text, "ALTER TABLE orders ADD note text;")
+	if !hasSQL || strings.Contains(text, "only for this test") || view.Verdict() != ops.Unknown {
+		t.Errorf("want the SQL without its password, and an unknown verdict, got:\n%s", text)
 	}
 }
