@@ -68,7 +68,7 @@ func setUpOldTeam(t *testing.T, tables int, distance time.Duration) oldTeam {
 	vars["DIRECT_URL"] = old.network.URL
 	output := programtest.RunAtTerminal(t, vars, []programtest.Reply{{Question: "Set this up?"}},
 		"init", dir, "--name", "shop", "--repository", w.Shop.Repository, "--backups", t.TempDir(),
-		"--environment", "production", "--lead", "lee", "--channel", "orders")
+		"--environment", "production", "--lead", "lee", "--channel", "orders", "--query", "ana")
 	written, err := os.ReadFile(filepath.Join(dir, "dbbot.yml"))
 	if err != nil {
 		t.Fatalf("%v\n%s", err, output)

@@ -110,6 +110,7 @@ type Listener struct {
 	repeatedText atomic.Pointer[string] // for the form that a repeated press opens
 
 	waitingMessages sync.Map // their timestamps; an answer that replaces one counts as a new message
+	lastWaitingText atomic.Value
 
 	mu      sync.Mutex
 	queued  map[Lane][]PageEvent // unexpected events from the bot or the workspace, oldest first
@@ -193,6 +194,7 @@ func (l *Listener) handleEvent(event, data string) {
 	// These come only if the database is distant or the machine is busy.
 	case strings.HasSuffix(h.ShownText(), bot.PostedText):
 	case strings.Contains(h.ShownText(), bot.WaitingText):
+		l.lastWaitingText.Store(h.ShownText())
 		if event == "message" {
 			l.waitingMessages.Store(h.Message.TS, true)
 		}
@@ -214,6 +216,12 @@ func (l *Listener) HasMessage(want string) bool {
 	defer l.mu.Unlock()
 	matches := func(h PageEvent) bool { return MatchesPattern(h.ShownText(), want) }
 	return slices.ContainsFunc(slices.Collect(maps.Values(l.last)), matches)
+}
+
+// TakeWaitingText returns the newest message that a complete answer follows, or "" if none came since the last call.
+func (l *Listener) TakeWaitingText() string {
+	text, _ := l.lastWaitingText.Swap("").(string)
+	return text
 }
 
 func (l *Listener) storeEvent(h PageEvent) {
