@@ -34,11 +34,17 @@ func Start(tb testing.TB, databaseURL string) Proxy {
 	api := toxiproxy.NewServer(toxiproxy.NewMetricsContainer(prometheus.NewRegistry()), zerolog.Nop())
 	// A proxy can restart, and an outgoing connection could then take a port that the system has chosen.
 	p := toxiproxy.NewProxy(api, "postgres", fmt.Sprint("127.0.0.1:", clustertest.FreePort(tb)), u.Host)
-	testkit.FailOnError(tb, p.Start())
-	tb.Cleanup(p.Stop)
 	proxy := Proxy{Proxy: p, tb: tb}
+	proxy.StartListening()
+	tb.Cleanup(p.Stop)
 	proxy.URL = proxy.URLThrough(databaseURL)
 	return proxy
+}
+
+// StartListening waits for the port, because a child process that is just starting may still hold it.
+func (p Proxy) StartListening() {
+	p.tb.Helper()
+	clustertest.WaitUntil(p.tb, "the proxy listens", func() bool { return p.Start() == nil })
 }
 
 func (p Proxy) URLThrough(databaseURL string) string {

@@ -7,14 +7,12 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"os"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/endtoend/worldtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
-	"github.com/dbbot/dbbot/ops/pg/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/proxytest"
 	"github.com/dbbot/dbbot/ops/testkit/storetest"
@@ -135,19 +133,7 @@ func (g *gatedStores) addStore() (storeURL string, _ breaker) {
 // startGatedProxy is for a server without HTTP. While it is unavailable, it refuses connections.
 func startGatedProxy(t *testing.T, serverURL string, setPassword func(string)) (proxyURL string, _ breaker) {
 	proxy := proxytest.Start(t, serverURL)
-	start := func() { // a child process that is just starting may still hold the port
-		clustertest.WaitUntil(t, "the proxy listens again", func() bool { return proxy.Start() == nil })
-	}
-
-	port, err := privateserver.FindFreePort() // the system gives it to no other program while the proxy is stopped
-	if err != nil {
-		t.Fatal(err)
-	}
-	proxy.Stop()
-	proxy.Listen = "127.0.0.1:" + strconv.Itoa(port)
-	start()
-
-	return proxy.URLThrough(serverURL), func(f fault) (repair func()) {
+	return proxy.URL, func(f fault) (repair func()) {
 		switch f {
 		case silence:
 			proxy.AddToxic(`{"type": "timeout", "stream": "upstream", "attributes": {"timeout": 0}}`)
@@ -155,11 +141,11 @@ func startGatedProxy(t *testing.T, serverURL string, setPassword func(string)) (
 		case refusedLogin:
 			setPassword("another")
 			proxy.Stop() // ends the sessions that have logged in already
-			start()
+			proxy.StartListening()
 			return func() { setPassword(programtest.Password) }
 		}
 		proxy.Stop()
-		return start
+		return proxy.StartListening
 	}
 }
 
