@@ -24,8 +24,11 @@ const maxSchemaBytes = 64 << 20
 // maxNamedMissing limits the missing objects that dbbot lists by name.
 const maxNamedMissing = 8
 
-// firstBatchingDumpVersion is the first pg_dump that locks all tables in one round trip. Older ones need one for each table.
-const firstBatchingDumpVersion = 16
+// Older versions of pg_dump need a round trip to lock each table, and another one to read each sequence.
+const (
+	firstDumpWithBatchedLocks     = 16
+	firstDumpWithBatchedSequences = 18
+)
 
 var errSchemaTooLarge = errors.New("the schema is larger than 64 MB")
 
@@ -43,12 +46,24 @@ func (l *limitedBuffer) Write(p []byte) (int, error) {
 	return l.Buffer.Write(p)
 }
 
+// findQuickestDump prefers the programs that need the fewest round trips.
+func (r *realDatabase) findQuickestDump() (clients.Programs, error) {
+	major := r.version / 10000
+	if !r.hasInheritance { // pg_dump 18 writes NOT NULL of an inherited column in a form that older servers refuse
+		programs, err := clients.FindProgramsOrNewer(max(major, firstDumpWithBatchedSequences))
+		if err == nil && programs.Major == firstDumpWithBatchedSequences {
+			return programs, nil
+		}
+	}
+	if programs, err := clients.FindProgramsOrNewer(max(major, firstDumpWithBatchedLocks)); err == nil {
+		return programs, nil
+	}
+	return clients.FindProgramsOrNewer(major)
+}
+
 // dumpSchema dumps the schema of the real database, without rows. It waits for a lock only briefly.
 func dumpSchema(ctx context.Context, o Options, r *realDatabase, application string) ([]byte, error) {
-	programs, err := clients.FindProgramsOrNewer(max(r.version/10000, firstBatchingDumpVersion))
-	if err != nil {
-		programs, err = clients.FindProgramsOrNewer(r.version / 10000)
-	}
+	programs, err := r.findQuickestDump()
 	if err != nil {
 		return nil, err
 	}

@@ -33,6 +33,7 @@ type realDatabase struct {
 	currentSchemas string   // the existing schemas of the role's search path, as SET accepts them
 	searchPath     string   // the setting itself, which may contain "$user"
 	schemaNames    []string // currentSchemas without quotation marks
+	hasInheritance bool     // other than that of partitions
 	timeZone       string
 	locale         scratchdb.Locale
 	schema         snapshot.Schema
@@ -59,6 +60,7 @@ const realDatabaseSQL = `SELECT (SELECT ` + canActBeyondSQL + ` FROM pg_roles me
 	(SELECT json_object_agg(format('%s.%I', relnamespace::regnamespace, relname), (SELECT string_agg(privilege, ', ')
 			FROM unnest('{INSERT,UPDATE,DELETE}'::text[]) privilege WHERE NOT has_table_privilege(c.oid, privilege)))
 		FROM pg_class c WHERE relkind IN ('r', 'p') AND c.oid >= 16384 AND NOT pg_has_role(relowner, 'USAGE')),
+	EXISTS (SELECT FROM pg_inherits WHERE NOT (SELECT relispartition FROM pg_class WHERE oid = inhrelid)),
 	current_setting('TimeZone'), pg_encoding_to_char(encoding), datcollate::text, datctype::text,
 	CASE to_jsonb(d) ->> 'datlocprovider' WHEN 'i' THEN 'icu' WHEN 'b' THEN 'builtin' ELSE '' END,
 	coalesce(to_jsonb(d) ->> 'datlocale', to_jsonb(d) ->> 'daticulocale', '')
@@ -76,8 +78,8 @@ func readRealDatabase(ctx context.Context, live *apply.Conn) (*realDatabase, err
 
 	var batch pgx.Batch
 	batch.Queue(realDatabaseSQL).QueryRow(connect.ScanInto(
-		&r.canActBeyond, &r.hasOtherPowers, &r.exemptRoles, &r.maintenanceBytes, &r.unownedTables, &r.timeZone,
-		&r.locale.Encoding, &r.locale.Collation, &r.locale.Ctype, &r.locale.Provider, &r.locale.Locale))
+		&r.canActBeyond, &r.hasOtherPowers, &r.exemptRoles, &r.maintenanceBytes, &r.unownedTables, &r.hasInheritance,
+		&r.timeZone, &r.locale.Encoding, &r.locale.Collation, &r.locale.Ctype, &r.locale.Provider, &r.locale.Locale))
 	r.schema = snapshot.QueueRead(&batch)
 	queueStrings(&batch, &r.providerSchemas, "SELECT nspname::text FROM pg_namespace WHERE oid NOT IN ("+ownership.SchemasSQL+")")
 	batch.Queue(standin.ExtensionsSQL, standin.ListNames()).
