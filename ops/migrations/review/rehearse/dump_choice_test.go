@@ -1,13 +1,16 @@
 package rehearse
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/pg/clients"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -52,5 +55,35 @@ func TestSchemaIsDumpedWithTheFewestRoundTripsInFormThatServerAccepts(t *testing
 				t.Errorf("server %d after %s: got %d and %v, want %d", server, tt.addedSQL, programs.Major, err, want)
 			}
 		}
+	}
+}
+
+func TestDumpThatCannotFinishInTimeIsNotAwaited(t *testing.T) {
+	testkit.SkipIfShort(t)
+	if programs, _ := clients.FindProgramsOrNewer(firstDumpWithBatchedLocks); programs.Major >= 18 {
+		t.Skip("this pg_dump reads all sequences at once")
+	}
+	const sequences = 1000
+	url := clustertest.NewDatabase(t)
+	clustertest.Exec(t, url, "CREATE TABLE a (); CREATE TABLE b () INHERITS (a)", fmt.Sprintf(
+		"DO $$ BEGIN FOR n IN 1..%d LOOP EXECUTE 'CREATE SEQUENCE s' || n; END LOOP; END $$", sequences))
+	o, network := sameServerOptions(t, url), clustertest.NewNetwork(t, url, 0)
+	o.URL = ops.Secret(network.URL)
+
+	rehearse := func() Trace {
+		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Second)
+		defer cancel()
+		return newTestRehearser(t).Rehearse(ctx, o, openLive(t, o), parseSteps("ALTER TABLE a ADD note text"))
+	}
+	if near := rehearse(); !near.allStepsPassed() || near.Comparison == nil {
+		t.Errorf("got %+v, want a complete rehearsal of a near database", near)
+	}
+
+	network.SetRoundTripTime(200 * time.Millisecond)
+	earlierRoundTrips := network.RoundTrips()
+	distant := rehearse()
+	roundTrips := network.RoundTrips() - earlierRoundTrips
+	if !strings.Contains(distant.StopReason, "Install pg_dump 18") || roundTrips > sequences/2 {
+		t.Errorf("got %+v after %d round trips, want an early stop with advice", distant, roundTrips)
 	}
 }

@@ -373,8 +373,7 @@ func (r *rehearsalRun) stopReason(ctx context.Context) string {
 	case errors.Is(context.Cause(ctx), errClosing):
 		return closingReason
 	case ctx.Err() != nil && r.hasNoDump:
-		return fmt.Sprintf("pg_dump could not read the schema in %.0f seconds. Install a newer pg_dump, or run dbbot nearer to the database.",
-			r.timeout.Seconds())
+		return r.explainSlowDump()
 	case ctx.Err() != nil:
 		return fmt.Sprintf("It took longer than %.0f seconds, so dbbot did not try %s.",
 			r.timeout.Seconds(), r.describeUntriedFiles())

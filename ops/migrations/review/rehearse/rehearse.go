@@ -168,6 +168,10 @@ func (r *Rehearser) runUntilClosed(ctx context.Context, run *rehearsalRun, work 
 		run.trace.RefusalReason, run.trace.StopReason = "", run.stopReason(ctx)
 		run.trace.WasInterrupted = errors.Is(context.Cause(ctx), errClosing)
 	}
+	if errors.Is(err, errDumpTooSlow) {
+		run.trace.RefusalReason = ""
+		run.trace.StopReason = run.explainSlowDump()
+	}
 	if limit, isReached := errors.AsType[*sizeLimitError](err); isReached {
 		run.trace.RefusalReason = ""
 		run.trace.StopReason = run.explainSizeLimit(limit, run.describeUntriedFiles())

@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -28,6 +30,12 @@ const maxNamedMissing = 8
 const (
 	firstDumpWithBatchedLocks     = 16
 	firstDumpWithBatchedSequences = 18
+)
+
+const (
+	// longestRoundTrip is that between distant continents.
+	longestRoundTrip = 300 * time.Millisecond
+	maxPings         = 10
 )
 
 var errSchemaTooLarge = errors.New("the schema is larger than 64 MB")
@@ -59,6 +67,40 @@ func (r *realDatabase) findQuickestDump() (clients.Programs, error) {
 		return programs, nil
 	}
 	return clients.FindProgramsOrNewer(major)
+}
+
+var errDumpTooSlow = errors.New("pg_dump needs too many round trips")
+
+// checkDumpCanFinish spares people the wait for a dump whose round trips alone exceed the time of the rehearsal.
+func (r *rehearsalRun) checkDumpCanFinish(ctx context.Context) error {
+	programs, err := r.real.findQuickestDump()
+	if err != nil {
+		return err
+	}
+	var roundTrips time.Duration
+	for _, o := range r.real.schema {
+		isLockedAlone := o.Kind == "table" && programs.Major < firstDumpWithBatchedLocks
+		if isLockedAlone || (o.Kind == "sequence" && programs.Major < firstDumpWithBatchedSequences) {
+			roundTrips++
+		}
+	}
+	if r.trace.dump != nil || roundTrips*longestRoundTrip < r.timeout {
+		return nil
+	}
+
+	for range maxPings { // a busy machine delays some
+		start := time.Now()
+		if r.real.Conn.Ping(ctx) != nil || roundTrips*time.Since(start) < r.timeout {
+			return nil
+		}
+	}
+	return errDumpTooSlow
+}
+
+func (r *rehearsalRun) explainSlowDump() string {
+	const format = "pg_dump cannot read the schema in %.0f seconds. " +
+		"Install pg_dump %d, or run dbbot nearer to the database."
+	return fmt.Sprintf(format, r.timeout.Seconds(), firstDumpWithBatchedSequences)
 }
 
 // dumpSchema dumps the schema of the real database, without rows. It waits for a lock only briefly.
@@ -142,6 +184,9 @@ func (m *missingObjects) describe() (descriptions []string) {
 func (r *rehearsalRun) restoreSchema(ctx context.Context, scratch *scratchDatabase, waitForDump func() ([]byte, error)) (err error) {
 	if r.smallTables == nil { // otherwise readUseCounters needs a single session
 		r.helperConn, err = r.openHelperSession(ctx, scratch)
+	}
+	if err == nil {
+		err = r.checkDumpCanFinish(ctx)
 	}
 	if err != nil {
 		return err
