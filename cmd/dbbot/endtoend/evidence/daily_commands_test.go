@@ -25,7 +25,7 @@ const (
 
 // dailyQuestions have a pattern that an error does not match.
 var dailyQuestions = []struct{ name, words, want string }{
-	{"status", "status shop", "…1 migration pending…"},
+	{"status", "status shop", "…Connections…Size…"},
 	{"check", "check shop", "…checks passed…"},
 	{"tables", "tables shop", "…The database has…tables…"},
 	{"tables pages", "tables pages shop", "…Table pages has about 1,000 rows…"},
