@@ -136,7 +136,7 @@ func TestUndoThatDropsFilledTablesRaisesNoAlarm(t *testing.T) {
 
 	c.PlaySteps(
 		"ana> /db undo 2 shop",
-		"bot to everyone: ✋ Undo … Request #4 · pending …",
+		"bot to everyone: ✋ Loses data: Undo … Request #4 · pending …",
 		"lee clicks Approve",
 		"bot to lee in a form: Approve #4 …",
 		"lee writes: shop",

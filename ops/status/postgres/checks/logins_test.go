@@ -75,7 +75,8 @@ func TestStatusNamesWhatStopsTheApplicationUntilItIsRepaired(t *testing.T) {
 		for _, outage := range outages {
 			run(outage.cause)
 			f := awaitProblems(t, r, 1)[0]
-			if f.Severity != ops.Critical || !f.StopsCustomers || !strings.Contains(f.Summary, outage.want) {
+			isOutage := f.ID != "next_ids" // a lagging sequence is one only once a statement fails
+			if f.Severity != ops.Critical || f.StopsCustomers != isOutage || !strings.Contains(f.Summary, outage.want) {
 				t.Errorf("%s: finding = %+v, want an outage with %q", outage.cause, f, outage.want)
 			}
 
