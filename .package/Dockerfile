@@ -1,5 +1,5 @@
 # The image, on any machine with Docker: docker build -f .package/Dockerfile -t dbbot:latest .
-FROM golang:1.26-trixie AS build
+FROM golang:1.27-trixie AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download

@@ -16,7 +16,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: ${{ github.event_name == 'schedule' && 180 || 60 }}
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged # the package is installed in a Debian of its own, with systemd
     env:
       DBBOT_TEST_ALL: ${{ github.event_name == 'schedule' && '1' || '' }}
@@ -42,7 +42,7 @@ jobs:
   vulnerabilities: # not in .ci/run, because it needs Go's vulnerability database, and its result changes without a commit
     runs-on: ubuntu-24.04
     timeout-minutes: 20
-    container: golang:1.26-bookworm
+    container: golang:1.27-bookworm
     steps:
       - uses: actions/checkout@v5
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
@@ -255,7 +255,7 @@ func (prisma) Start(s HistoryStep) []HistoryStatement {
 		return nil
 	}
 	return buildChange("INSERT INTO "+s.Table+" (id, checksum, started_at, migration_name) VALUES ($1, $2, clock_timestamp(), $3)",
-		uuid.NewString(), s.File().Sum, s.Migration.Name)
+		uuid.NewV4().String(), s.File().Sum, s.Migration.Name)
 }
 
 // VisibleStart makes a migration look like a failed one while its down file runs, since Prisma has no down migrations. If the file
@@ -302,7 +302,7 @@ func (prisma) End(s HistoryStep) []HistoryStatement {
 func (p prisma) MarkApplied(table string, m Migration) []HistoryStatement {
 	return append(p.MarkRolledBack(table, m), buildChange("INSERT INTO "+table+
 		` (id, checksum, started_at, finished_at, migration_name, logs, applied_steps_count)
-		SELECT $1, $2, at, at, $3, '', 0 FROM clock_timestamp() at`, uuid.NewString(), m.Up.Sum, m.Name)...)
+		SELECT $1, $2, at, at, $3, '', 0 FROM clock_timestamp() at`, uuid.NewV4().String(), m.Up.Sum, m.Name)...)
 }
 
 func (prisma) MarkRolledBack(table string, m Migration) []HistoryStatement {
