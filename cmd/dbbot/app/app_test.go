@@ -67,6 +67,7 @@ func TestNewToolsFillsEveryConfiguredTool(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			a, cfg := newTestApp(t, tt.text, tt.withSlack)
+			cfg.Advisor.UsesVariables = true // its zero value is valid too
 			got, want := listEmptyTools(a.NewTools(cfg)), slices.Sorted(slices.Values(tt.without))
 			if !slices.Equal(got, want) {
 				t.Errorf("empty tools = %v, want %v", got, want)
