@@ -53,7 +53,8 @@ func TestWaitingMessageIsNotTheLastOneAfterClick(t *testing.T) {
 }
 
 func TestPreviewIsShownAfterTwoSecondsOrWhenItArrives(t *testing.T) {
-	const preview, posted = "Not checked yet", "Your request #1 is posted."
+	const preview = "Not checked yet"
+	const posted = "Your request #1 is posted."
 	for name, tt := range map[string]struct {
 		beforePreview, afterPreview time.Duration
 		want                        []string

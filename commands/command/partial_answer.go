@@ -43,7 +43,10 @@ func NewPartialAnswer(targets []ops.Target) *PartialAnswer {
 // SetReport stores what is known about a database. Most questions end before anybody sees it, so buildReport runs only on
 // demand. SetReport does nothing if p is nil.
 func (p *PartialAnswer) SetReport(question ReportQuestion, target ops.Target, buildReport func() Report) {
-	p.update(func() { p.question, p.buildReports[target] = question, buildReport })
+	p.update(func() {
+		p.question = question
+		p.buildReports[target] = buildReport
+	})
 }
 
 func (p *PartialAnswer) update(change func()) {

@@ -67,7 +67,8 @@ func TestDumpThatCannotFinishInTimeIsNotAwaited(t *testing.T) {
 	url := clustertest.NewDatabase(t)
 	clustertest.Exec(t, url, "CREATE TABLE a (); CREATE TABLE b () INHERITS (a)", fmt.Sprintf(
 		"DO $$ BEGIN FOR n IN 1..%d LOOP EXECUTE 'CREATE SEQUENCE s' || n; END LOOP; END $$", sequences))
-	o, network := sameServerOptions(t, url), clustertest.NewNetwork(t, url, 0)
+	o := sameServerOptions(t, url)
+	network := clustertest.NewNetwork(t, url, 0)
 	o.URL = ops.Secret(network.URL)
 
 	rehearse := func() Trace {
