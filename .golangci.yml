@@ -55,3 +55,6 @@ linters:
     rules:
       - path: _test\.go # tests of did-you-mean consist of misspelt words
         linters: [misspell]
+      # Teams have X25519 keys, and Debian's age cannot open a backup with a post-quantum key.
+      - text: 'SA1019: filippo\.io/age\.(GenerateX25519Identity|ParseRecipients) '
+        linters: [staticcheck]

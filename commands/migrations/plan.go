@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/review"
 	"github.com/dbbot/dbbot/ops/migrations/review/harm"
+	"github.com/dbbot/dbbot/ops/migrations/runner"
 	"github.com/dbbot/dbbot/ops/status/trend"
 )
 
@@ -137,17 +138,7 @@ func (t Tools) previewAndRehearseMigration(
 	}
 	a.drift, a.driftErr = session.ReadDrift(ctx)
 
-	request := review.Request{
-		Steps: a.steps, Database: session, CanRehearse: t.Rehearsals.CanRehearse(a.Target.Database),
-		IsReaderOnly: wanted.skipsRehearsal, DistrustReason: t.findDistrustReason(ctx, a.DatabaseMigrations, wanted),
-		WaitingSteps: a.waitingSteps, IsNewDatabase: a.Status.IsNewDatabase(),
-		ReadLiveCode: sync.OnceValue(func() review.LiveCode { return t.readLiveApps(ctx, wanted.target) }),
-
-		ReadStatementReadings: func() []trend.StatementReading { return t.readStatementReadings(ctx, wanted.target) },
-	}
-	if wanted.revision == "" {
-		request.Origin = review.Merged
-	}
+	request := t.buildReviewRequest(ctx, session, &a, wanted)
 	ops.RunParallel(
 		func() { a.Result, err = review.Run(ctx, request) },
 		func() { a.backup = t.readBackupRequirement(ctx, a.Target, risk) },
@@ -174,6 +165,27 @@ func (t Tools) previewAndRehearseMigration(
 	}
 	a.noteOmittedRows()
 	return a, nil
+}
+
+func (t Tools) buildReviewRequest(
+	ctx context.Context, session runner.Session, a *migrationPreview, wanted wantedSteps,
+) review.Request {
+	request := review.Request{
+		Steps:          a.steps,
+		WaitingSteps:   a.waitingSteps,
+		Database:       session,
+		CanRehearse:    t.Rehearsals.CanRehearse(a.Target.Database),
+		IsReaderOnly:   wanted.skipsRehearsal,
+		DistrustReason: t.findDistrustReason(ctx, a.DatabaseMigrations, wanted),
+		IsNewDatabase:  a.Status.IsNewDatabase(),
+		ReadLiveCode:   sync.OnceValue(func() review.LiveCode { return t.readLiveApps(ctx, wanted.target) }),
+
+		ReadStatementReadings: func() []trend.StatementReading { return t.readStatementReadings(ctx, wanted.target) },
+	}
+	if wanted.revision == "" {
+		request.Origin = review.Merged
+	}
+	return request
 }
 
 func (m migrationPreview) checkStepsCanRun() error {

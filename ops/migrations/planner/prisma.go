@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
 	"uuid"
 
 	"github.com/dbbot/dbbot/ops"
