@@ -68,7 +68,11 @@ func TestLiveCodeLacksUndoneFileOnlyIfSchemaOrNewRowsAreGone(t *testing.T) {
 			team := newUndoingTeam(t)
 			team.releaseFile("3_change", tt.sql, tt.downSQL)
 
-			team.run("migrate down orders")
+			if tt.downSQL == "" {
+				team.run("migrate down orders")
+			} else {
+				team.run("migrate goto 2 orders") // migrate down would prefer dbbot's reverse
+			}
 
 			if got := team.describeUnmigratedRelease(); (got != "") != tt.wantsAlarm {
 				t.Errorf("finding = %q, want one: %t", got, tt.wantsAlarm)
