@@ -11,7 +11,8 @@ import (
 	"testing"
 )
 
-// squawkCounterparts maps the rules of squawk 2.66 to the rules here. A rule that is in neither of these lists is new in squawk.
+// squawkCounterparts maps the rules of squawk 2.74 to the rules here.
+// A rule that is in neither of these lists is new in squawk.
 var squawkCounterparts = map[string][]string{
 	"require-concurrent-index-creation": {"index-blocks-writes"}, "require-concurrent-index-deletion": {"drop-index-blocks"}, "require-concurrent-reindex": {"reindex-blocks"},
 	"disallowed-unique-constraint": {"unique-blocks"}, "constraint-missing-not-valid": {"check-scans", "foreign-key-scans", "unique-blocks"},
@@ -22,6 +23,12 @@ var squawkCounterparts = map[string][]string{
 	"prefer-repack": {"rewritten-in-place"}, "ban-alter-domain-with-add-constraint": {"domain-constraint"}, "transaction-nesting": {"own-transaction"},
 	"ban-concurrent-index-creation-in-transaction": {"cannot-run"},
 	"syntax-error": {"not-understood", "cannot-run"}, "require-concurrent-refresh-matview": {"refresh-closes-view"},
+
+	"ban-drop-function": {"function-dropped"},
+	"ban-drop-view":     {"drop-table"},
+	"ban-drop-default":  {"default-changed", "required-column"},
+	"renaming-object":   {"rename", "rename-column"},
+	"ban-set-schema":    {"rename"},
 }
 
 // squawkOnlyRules are the rules of squawk without a counterpart.
@@ -32,29 +39,31 @@ var squawkOnlyRules = map[string]string{
 	"prefer-identity": "a matter of taste; the width of keys is told", "prefer-text-field": "a longer varchar has been free since 9.2", "ban-uncommitted-transaction": "the splitting of the file tells it", "require-enum-value-ordering": "a matter of taste",
 	"ban-duplicate-column-assignments":  "PostgreSQL refuses it, and so does a rehearsal",
 	"ban-create-domain-with-constraint": "a new domain has no rows to check", "require-table-schema": "the search path of the database is followed",
+
+	"ban-drop-constraint": "a rehearsal reports the live statements that need the constraint",
+	"ban-drop-type":       "PostgreSQL refuses it while a column has the type, and the rule cascade reports CASCADE",
+	"ban-alter-identity":  "only some changes do harm, which the rules about sequences and a rehearsal report",
 }
 
 // differenceReasons explains the findings that only one of the tools has, by tool and rule.
 var differenceReasons = map[string]string{
 	"only dbbot: check-scans":                           "a CHECK of a new column or of a new type reads the table too, as measured",
-	"only dbbot: column-rewrites":                       "serials and domains with a CHECK go through every row; squawk speaks of required fields or of keys only",
-	"only dbbot: drop-everything":                       "squawk has a rule for databases only",
-	"only dbbot: drop-table":                            "a materialised view is missed as a table is",
+	"only dbbot: column-rewrites":                       "a domain with a CHECK goes through every row",
+	"only dbbot: drop-everything":                       "squawk has no rule for DROP OWNED",
 	"only dbbot: not-null-without-default":              "DEFAULT NULL is none",
 	"only dbbot: not-understood":                        "syntax of PostgreSQL 18, newer than the parser here: treated as risky",
 	"only dbbot: own-transaction":                       "squawk takes a file for one without a transaction around it, unless told otherwise; dbbot makes one itself",
 	"only dbbot: reference-locks":                       "a new table that refers to another locks that one, as measured",
 	"only dbbot: refresh-closes-view":                   "squawk has the rule, switched off",
-	"only dbbot: rename":                                "squawk has a rule for tables only",
 	"only dbbot: rewritten-in-place":                    "squawk has the rule, switched off",
 	"only dbbot: truncate":                              "squawk speaks of CASCADE only",
-	"only squawk: adding-field-with-default":            "a stable default rewrites no row",
+	"only squawk: adding-field-with-default":            "a stable default rewrites no row, or the table is empty",
 	"only squawk: adding-foreign-key-constraint":        "the table is empty",
 	"only squawk: adding-not-nullable-field":            "the column is NOT NULL already, a CHECK proves it, or the table is empty",
 	"only squawk: adding-required-field":                "bigserial has a default; or the table is empty or new",
 	"only squawk: ban-alter-domain-with-add-constraint": "NOT VALID reads nothing",
 	"only squawk: ban-drop-column":                      "the table is new, or the column does not exist",
-	"only squawk: ban-drop-not-null":                    "the column may be NULL already, or the table is new",
+	"only squawk: ban-drop-not-null":                    "NULL is allowed, the table is new, or it is a domain",
 	"only squawk: ban-drop-table":                       "the table is new, or does not exist",
 	"only squawk: changing-column-type":                 "the bytes stay as they are, as measured, or the table is empty",
 	"only squawk: constraint-missing-not-valid":         "the table is empty or new",
@@ -65,11 +74,19 @@ var differenceReasons = map[string]string{
 	"only squawk: require-concurrent-index-deletion":    "the table is new",
 	"only squawk: require-concurrent-reindex":           "the table is empty",
 	"only squawk: syntax-error":                         "squawk does not know GRANT and REVOKE of roles",
-	"only squawk: transaction-nesting":                  "a savepoint lives within the transaction",
+
+	"only dbbot: cannot-run":         "squawk accepts the commands of psql",
+	"only dbbot: default-changed":    "squawk reports only a dropped default",
+	"only dbbot: required-column":    "a column also becomes required by NOT NULL, or without its identity",
+	"only dbbot: unique-blocks":      "an exclusion constraint builds an index too",
+	"only squawk: ban-drop-default":  "the column gets another default or may be NULL, or the table is new",
+	"only squawk: ban-drop-function": "the function is new, is created again, or does not exist",
+	"only squawk: ban-drop-view":     "a view has no rows, and a rehearsal reports the live statements that use it",
+	"only squawk: renaming-object":   "the object is an index or a constraint, or is new",
 }
 
 // TestDifferencesFromSquawkOnExamplesAreExplained compares the rules with those of squawk on all examples. It runs only if squawk is installed (npm install
-// squawk-cli@2.66.0) and on the PATH, or if the environment variable SQUAWK names it.
+// squawk-cli@2.74.0) and on the PATH, or if the environment variable SQUAWK names it.
 func TestDifferencesFromSquawkOnExamplesAreExplained(t *testing.T) {
 	program, err := exec.LookPath(os.Getenv("SQUAWK"))
 	if err != nil {
