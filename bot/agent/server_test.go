@@ -246,7 +246,7 @@ func TestReadToolTruncatesAnswersOverTheSizeLimit(t *testing.T) {
 	}
 }
 
-// TestMCPToolListIsFarSmallerThanOneToolPerCommand prints the figures of cmd/dbbot/docs/figures.md with -v.
+// TestMCPToolListIsFarSmallerThanOneToolPerCommand prints both sizes with -v.
 func TestMCPToolListIsFarSmallerThanOneToolPerCommand(t *testing.T) {
 	t.Parallel()
 	list, err := connectClient(t, &fakeChangeDesk{}, "").ListTools(t.Context(), nil)

@@ -9,8 +9,7 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/storetest"
 )
 
-// The benchmark measures speed and memory of uploads with an unknown size. The results are in
-// cmd/dbbot/docs/figures.md.
+// The benchmark measures speed and memory of uploads with an unknown size.
 func BenchmarkPut(b *testing.B) {
 	b.Run("folder", func(b *testing.B) { benchPut(b, "file://"+b.TempDir()) })
 	b.Run("bucket", func(b *testing.B) {

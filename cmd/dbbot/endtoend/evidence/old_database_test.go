@@ -15,7 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/hosted"
 )
 
-// The log has the times and the lengths for figures.md.
+// The log has the times, and the lengths of the answers.
 func TestOldDatabaseWorksFromInitToLateRestore(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
