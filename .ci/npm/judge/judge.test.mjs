@@ -237,10 +237,11 @@ test('a command that nobody acks ends in operation_timeout', { timeout: 20_000 }
 test('a socket is refreshed with a warning, and commands go on', { timeout: 30_000 }, async () => {
   const before = (await ana.log()).counts.connects;
   assert.equal((await ana.steer('warn')).ok, true);
+  const limit = 25_000; // the client keeps the old socket until the workspace closes it, 10 s after the warning
   await until('the next socket', async () => {
     const [{ counts }, { apps: [seen] }] = [await ana.log(), await ana.boot()];
     return counts.connects > before && seen.sockets === 1;
-  });
+  }, limit);
   heard.command = undefined;
   await ana.say(general, '/judge ack after the refresh');
   assert.equal((await until('the command', async () => heard.command)).text, 'ack after the refresh');

@@ -101,9 +101,10 @@ export function person(base, as) {
  * @template Answer
  * @param {string} what
  * @param {() => Promise<Answer>} ask
+ * @param {number} [limit] in milliseconds
  */
-export async function until(what, ask) {
-  const end = Date.now() + shownWithin;
+export async function until(what, ask, limit = shownWithin) {
+  const end = Date.now() + limit;
   for (;;) {
     const answer = await ask();
     if (answer) return answer;
