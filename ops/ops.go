@@ -7,7 +7,6 @@ package ops
 
 import (
 	"slices"
-	"strings"
 )
 
 // Risk says how much damage a command can do. The policy has rules for each risk.
@@ -70,8 +69,4 @@ func PreferDatabases(targets []Target, names []string) []Target {
 		return targets
 	}
 	return preferred
-}
-
-func (t Target) IsProduction() bool {
-	return strings.EqualFold(t.Environment, "production") || strings.EqualFold(t.Environment, "prod")
 }

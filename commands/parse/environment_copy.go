@@ -11,10 +11,6 @@ import (
 var (
 	copyVerbs   = strings.Fields("clone copy get load mirror overwrite refresh replace reset restore seed sync")
 	copyFillers = strings.Fields("a all backup data database db latest my of our please the")
-
-	// These words name an environment also if no database of that name is configured.
-	productionWords       = strings.Fields("live prod production")
-	otherEnvironmentWords = strings.Fields("dev development preview qa stage staging test")
 )
 
 // copySide is the source or the target of a copy between environments.
@@ -92,8 +88,9 @@ func (c CommandSet) readCopySide(w Word) (_ copySide, isKnown bool) {
 	if len(databases) == 1 {
 		return copySide{databases[0].Database, databases[0].IsProduction()}, true
 	}
-	isProduction := isAnyOf(w, productionWords) || slices.ContainsFunc(databases, ops.Target.IsProduction)
-	return copySide{isProduction: isProduction}, isProduction || len(databases) > 0 || isAnyOf(w, otherEnvironmentWords)
+	isProduction := isAnyOf(w, ops.ProductionWords) || slices.ContainsFunc(databases, ops.Target.IsProduction)
+	isEnvironment := isProduction || len(databases) > 0 || isAnyOf(w, ops.OtherEnvironmentWords)
+	return copySide{isProduction: isProduction}, isEnvironment
 }
 
 func isAnyOf(w Word, list []string) bool {

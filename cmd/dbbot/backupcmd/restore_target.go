@@ -64,7 +64,7 @@ func (l *liveTarget) applyConfiguredName(
 	wanted := services.BackupDatabaseAtProvider(l.config, namesake)
 	for _, url := range servers {
 		use, err := readNameUse(ctx, url, l.typedName)
-		if err != nil && (namesake.Name == source.Name || namesake.Target().IsProduction()) {
+		if err != nil && (namesake.Name == source.Name || namesake.Target().MayBeProduction()) {
 			return err // a script may mean a database of that server
 		}
 		if err != nil {

@@ -18,6 +18,11 @@ import (
 // is only a note. Nothing here is critical, so the exit code stays the same.
 
 func (ic installationChecker) checkRecommendedSettings(report checkReport, d config.Database) {
+	if d.Target().MayBeProduction() && !d.Target().IsProduction() {
+		report.addNote("dbbot does not know the environment "+d.Environment+
+			", so it gets production's copies and typed confirmation, but not its other rules",
+			"For all of them, set environment: production. For none, use a name with staging, dev or test.")
+	}
 	if d.Target().IsProduction() && len(d.Health) == 0 {
 		report.addNote("health is not set, so a failing application raises no alarm",
 			ic.Advisor.Advise(hostvar.Health, "Add health: [https://…] with the application's health endpoint."))

@@ -61,6 +61,8 @@ func TestCheckNamesOpenStepsOfTheConfiguration(t *testing.T) {
 		{"health: [http://127.0.0.1/up]", "", "note: health is not set"},
 		{"run: [rows]", "", "note: /db run is off"},
 		{"run: [rows]", "run: off", ""},
+		{"environment: production", "environment: prod-eu", "note: dbbot does not know the environment prod-eu"},
+		{"environment: production", "environment: staging-eu", ""},
 		{"change: {" + approval, "change: {", "note: without an approval"},
 		{"change: {", "change: {require_backup: 24h, ", "warning: require_backup"},
 		{"operate: {" + approval, "operate: {", "note: a restore into"},

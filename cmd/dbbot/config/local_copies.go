@@ -13,7 +13,7 @@ import (
 
 // UsesLocalCopies reports whether the backups before changes of a database go to a folder beside dbbot's own tables.
 func (c Config) UsesLocalCopies(d Database) bool {
-	return d.Backup == nil && d.Target().IsProduction() && c.Path != "" && c.ChangesDisabledError() == nil
+	return d.Backup == nil && d.Target().MayBeProduction() && c.Path != "" && c.ChangesDisabledError() == nil
 }
 
 func (c Config) localCopyDir() string {

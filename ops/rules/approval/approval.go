@@ -156,5 +156,5 @@ func OnlyEndsSession(command string) bool { return command == "cancel" || comman
 // NeedsTypedName reports whether approvers must type the database's name: in production, if the change can lose data or its plan is
 // critical. Ending a session needs no name, since the client connects again.
 func (r Request) NeedsTypedName(critical bool) bool {
-	return r.Target.IsProduction() && !OnlyEndsSession(r.Command) && (r.Risk == ops.RiskDestroy || critical)
+	return r.Target.MayBeProduction() && !OnlyEndsSession(r.Command) && (r.Risk == ops.RiskDestroy || critical)
 }

@@ -267,6 +267,7 @@ func TestTypedNameIsNeededForRiskyProductionChanges(t *testing.T) {
 	}{
 		{"migrate down", ops.RiskDestroy, "production", false, true},
 		{"migrate down", ops.RiskDestroy, "prod", false, true},
+		{"migrate down", ops.RiskDestroy, "prod-eu", false, true},
 		{"migrate down", ops.RiskDestroy, "staging", true, false},
 		{"migrate up", ops.RiskChange, "production", false, false},
 		{"migrate up", ops.RiskChange, "production", true, true},
