@@ -23,6 +23,9 @@ func addLogGroups(v *answer.View, groups []logGroup, isTruncated bool) {
 		}
 	}
 	switch {
+	case count == 0 && isTruncated:
+		v.Severity = ops.Unknown
+		v.Lead = answer.PlainText("A part of the log is missing. The rest has no errors.")
 	case count == 0:
 		v.Lead = answer.PlainText("No errors in the log.")
 	case isTruncated:

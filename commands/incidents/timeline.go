@@ -93,9 +93,13 @@ func (t Tools) readTimeline(ctx context.Context, wanted WantedTimeline) timeline
 	}
 	if deploys != nil {
 		addRead("The application's log", func() (err error) {
-			p.AppErrors, _, err = deploys.FetchLog(ctx, p.Since)
+			var isIncomplete bool
+			p.AppErrors, isIncomplete, err = deploys.FetchLog(ctx, p.Since)
 			if wanted.App.Issues != nil {
 				return nil // Sentry already has most errors, so a token without this right is no problem
+			}
+			if isIncomplete && len(p.AppErrors) == 0 {
+				return &ops.Error{Message: "A part of it is missing."}
 			}
 			return err
 		})

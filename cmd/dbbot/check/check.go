@@ -314,7 +314,8 @@ func checkMigrationFiles(report checkReport, folder planner.Folder) {
 		}
 	}
 	if folder.Tool == planner.Drizzle && folder.Repository == nil {
-		checkDrizzleConfig(report, folder.Dir)
+		config, err := planner.FindDrizzleConfig(folder.Dir)
+		reportDrizzleConfig(report, config, err)
 	}
 	set, err := folder.Load()
 	commit := set.Commit
@@ -337,12 +338,13 @@ func checkMigrationFiles(report checkReport, folder planner.Folder) {
 	}
 }
 
-// checkDrizzleConfig warns before drizzle-kit push 1.0 drops dbbot's own schema.
-func checkDrizzleConfig(report checkReport, migrationsDir string) {
-	config, err := planner.FindDrizzleConfig(migrationsDir)
-	if err == nil && config.Path != "" && !config.HasSchemaFilter {
+// reportDrizzleConfig warns before drizzle-kit push 1.0 drops dbbot's own schema.
+func reportDrizzleConfig(report checkReport, config planner.DrizzleConfig, readErr error) {
+	if readErr != nil {
+		report.addErrorAsWarning("drizzle.config", readErr)
+	} else if config.Path != "" && !config.HasSchemaFilter {
 		report.addWarning("drizzle-kit push would drop the schema "+ownership.RecordSchema+
-			", in which dbbot records its migrations",
+			", in which dbbot records its migrations and saves values for Undo",
 			"Add schemaFilter: ['public'] to "+config.Path+".")
 	}
 }

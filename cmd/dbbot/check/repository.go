@@ -24,6 +24,10 @@ func checkStatusesAndModels(ctx context.Context, report checkReport, d config.Da
 
 	set, err := folder.Load()
 	isUnread := err != nil || set.UnreachableReason() != "" // checkMigrationFiles reports that
+	if !isUnread && set.Tool == planner.Drizzle {
+		config, err := repository.ReadDrizzleConfig(ctx, folder.Dir, set.Commit.ID)
+		reportDrizzleConfig(report, config, err)
+	}
 	if isUnread || set.Tool != planner.Prisma {
 		return
 	}

@@ -2,20 +2,48 @@ package git
 
 import (
 	"context"
+	"io/fs"
 	"path"
 	"slices"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/models"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 )
 
 // ReadModels returns the columns that Prisma's models need at a commit. dir is the folder of their migrations.
 func (r *Repository) ReadModels(ctx context.Context, dir, commit string) (_ []models.Column, err error) {
 	dir = path.Clean(dir)
-	cacheKey := dir + "\x00models"
+	configs := models.ListConfigFiles(dir)
+	files, err := r.readChosenFiles(ctx, dir+"\x00models", commit, func(file string) bool {
+		return models.IsSchemaFile(file) || slices.Contains(configs, file)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return models.Read(files, dir)
+}
+
+// ReadDrizzleConfig reads the drizzle.config file of a folder of migrations, at a commit.
+func (r *Repository) ReadDrizzleConfig(ctx context.Context, dir, commit string) (planner.DrizzleConfig, error) {
+	dir = path.Clean(dir)
+	paths := planner.ListDrizzleConfigPaths(dir)
+	files, err := r.readChosenFiles(ctx, dir+"\x00drizzle", commit, func(file string) bool {
+		return slices.Contains(paths, file)
+	})
+	if err != nil {
+		return planner.DrizzleConfig{}, err
+	}
+	return planner.ReadDrizzleConfig(dir, func(file string) ([]byte, error) { return fs.ReadFile(files, file) })
+}
+
+// readChosenFiles returns some files of a commit. cacheKey identifies that choice.
+func (r *Repository) readChosenFiles(
+	ctx context.Context, cacheKey, commit string, isChosen func(path string) bool,
+) (_ fs.FS, err error) {
 	snapshot, isCached := r.readFromCache(cacheKey, commit)
 	if !isCached {
-		snapshot, err = r.fetchModelFiles(ctx, dir, commit)
+		snapshot, err = r.fetchChosenFiles(ctx, commit, isChosen)
 		if err != nil {
 			return nil, err
 		}
@@ -23,13 +51,12 @@ func (r *Repository) ReadModels(ctx context.Context, dir, commit string) (_ []mo
 	}
 
 	files, _, err := snapshot.openFiles()
-	if err != nil {
-		return nil, err
-	}
-	return models.Read(files, dir)
+	return files, err
 }
 
-func (r *Repository) fetchModelFiles(ctx context.Context, dir, commit string) (snapshot folderSnapshot, _ error) {
+func (r *Repository) fetchChosenFiles(
+	ctx context.Context, commit string, isChosen func(path string) bool,
+) (snapshot folderSnapshot, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	scratch, err := r.newScratchRepository()
@@ -42,9 +69,8 @@ func (r *Repository) fetchModelFiles(ctx context.Context, dir, commit string) (s
 		return snapshot, err
 	}
 
-	configs := models.ListConfigFiles(dir)
 	entries, err := scratch.listTreeEntries(ctx, recursive)
-	entries = ops.Filter(entries, func(e treeEntry) bool { return models.IsSchemaFile(e.path) || slices.Contains(configs, e.path) })
+	entries = ops.Filter(entries, func(e treeEntry) bool { return isChosen(e.path) })
 	if err == nil {
 		err = scratch.fetchMissingFiles(ctx, entries)
 	}

@@ -24,22 +24,37 @@ var (
 )
 
 // FindDrizzleConfig looks for the file in the folder of the migrations and in the folders above it.
-func FindDrizzleConfig(migrationsDir string) (c DrizzleConfig, err error) {
+func FindDrizzleConfig(migrationsDir string) (DrizzleConfig, error) {
+	return ReadDrizzleConfig(migrationsDir, os.ReadFile)
+}
+
+// ListDrizzleConfigPaths returns the places of the file, the nearest first.
+func ListDrizzleConfigPaths(migrationsDir string) (paths []string) {
 	const maxLevels = 4
 	dir := migrationsDir
 	for range maxLevels {
 		for _, extension := range []string{"ts", "js", "mts", "mjs", "json"} {
-			c.Path = filepath.Join(dir, "drizzle.config."+extension)
-			text, err := os.ReadFile(c.Path)
-			if err == nil {
-				c.readSettings(text)
-				return c, nil
-			}
-			if !errors.Is(err, fs.ErrNotExist) {
-				return DrizzleConfig{}, err
-			}
+			paths = append(paths, filepath.Join(dir, "drizzle.config."+extension))
 		}
 		dir = filepath.Dir(dir)
+	}
+	return paths
+}
+
+// ReadDrizzleConfig is FindDrizzleConfig for files of any origin.
+func ReadDrizzleConfig(migrationsDir string, readFile func(path string) ([]byte, error)) (DrizzleConfig, error) {
+	for _, path := range ListDrizzleConfigPaths(migrationsDir) {
+		text, err := readFile(path)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if err != nil {
+			return DrizzleConfig{}, err
+		}
+
+		config := DrizzleConfig{Path: path}
+		config.readSettings(text)
+		return config, nil
 	}
 	return DrizzleConfig{}, nil
 }

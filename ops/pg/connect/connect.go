@@ -94,7 +94,7 @@ func (o Options) DriverConfig() (*pgx.ConnConfig, error) {
 	}
 	if o.CancelTimeout > 0 {
 		config.BuildContextWatcherHandler = func(conn *pgconn.PgConn) ctxwatch.Handler {
-			return &pgconn.CancelRequestContextWatcherHandler{Conn: conn, DeadlineDelay: o.CancelTimeout}
+			return &statementCanceller{conn: conn, timeout: o.CancelTimeout}
 		}
 	}
 	if o.EndpointRecorder != nil {

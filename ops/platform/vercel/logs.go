@@ -99,6 +99,7 @@ func (p *Project) FetchLog(ctx context.Context, since time.Time) (lines []logsou
 			Timestamp            rest.RFC3339Time
 		}
 		Pagination struct{ HasMore bool }
+		Meta       struct{ ExcludedIntervals []struct{} } // the periods that Vercel has not searched
 	}
 	for limit := maxLogLines; ; limit /= 2 {
 		query["limit"] = limit
@@ -117,7 +118,7 @@ func (p *Project) FetchLog(ctx context.Context, since time.Time) (lines []logsou
 			Message: rest.PrintableFirstLine(string(e.Message), maxLineLength), RequestPath: rest.PrintableFirstLine(path, maxNameLength),
 		})
 	}
-	return lines, answer.Pagination.HasMore, nil
+	return lines, answer.Pagination.HasMore || len(answer.Meta.ExcludedIntervals) > 0, nil
 }
 
 // explainLogRefusal says what to do if the token may not read the log.

@@ -76,3 +76,15 @@ func TestVercelFetchLogReturnsRecentErrorsWithoutSecrets(t *testing.T) {
 		t.Errorf("error = %v, want that the token may not read the log", err)
 	}
 }
+
+func TestVercelLogWithGapIsIncomplete(t *testing.T) {
+	t.Parallel()
+	v := newEmulator()
+	v.HasLogGap = true
+	p, _ := newTestProject(t, v, "only-for-tests")
+
+	lines, hasMore, err := p.FetchLog(t.Context(), time.Now().Add(-time.Minute))
+	if err != nil || len(lines) > 0 || !hasMore {
+		t.Errorf("got %d lines, %t, %v; want an empty and incomplete log", len(lines), hasMore, err)
+	}
+}

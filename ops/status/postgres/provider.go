@@ -90,6 +90,8 @@ func EncryptionByTLS(c *pgconn.Config) Encryption {
 		return MaybeEncrypted
 	case !c.TLSConfig.InsecureSkipVerify:
 		return FullyVerified
+	case c.TLSConfig.VerifyPeerCertificate != nil && c.TLSConfig.RootCAs == nil: // verify-ca then checks the name too
+		return FullyVerified
 	case c.TLSConfig.VerifyPeerCertificate != nil || c.TLSConfig.VerifyConnection != nil:
 		return NameNotVerified
 	}

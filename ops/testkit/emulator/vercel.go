@@ -27,6 +27,7 @@ type Vercel struct {
 
 	GitHubName      string // the connected repository, such as acme/shop; may be empty
 	HasLongLogLines bool   // many log lines do not fit into one answer
+	HasLogGap       bool   // a search of the log excludes its whole period
 
 	TokenExpiresAt   time.Time // zero if the token does not expire
 	HidesTokenExpiry bool      // the token may not read its own description

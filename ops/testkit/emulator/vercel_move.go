@@ -175,6 +175,14 @@ func (v *Vercel) searchLog(r *http.Request) (int, any) {
 		return http.StatusRequestEntityTooLarge, vercelFault("result_too_large", "Reduce the limit.")
 	}
 	list, hasMore := []any{}, false
+	if v.HasLogGap {
+		gap := map[string]any{"start": query.TimeRange.Start, "end": query.TimeRange.End}
+		return http.StatusOK, map[string]any{
+			"events":     list,
+			"pagination": map[string]any{"hasMore": false, "nextCursor": nil},
+			"meta":       map[string]any{"excludedIntervals": []any{gap}},
+		}
+	}
 	for _, l := range v.logLines {
 		if l.At.Before(query.TimeRange.Start) || l.At.After(query.TimeRange.End) {
 			continue
