@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/pg/catalog"
 	"github.com/dbbot/dbbot/ops/pg/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/pg/toolhistory"
 )
@@ -99,6 +100,7 @@ var sqlByVersion = map[string][]struct {
 	"visitors":         {{14, visitorsSQL}},
 	"lacking rights":   {{14, missingPrivilegesQuery()}},
 	"people's schemas": {{14, "n.oid IN (" + ownership.SchemasSQL + ")"}},
+	"catalog revision": {{14, catalog.RevisionSQL}},
 	"tables' owner":    {{14, ownerSQL}},
 	"histories":        {{14, historiesSQL}},
 	"state schema":     {{14, "'" + ownership.StateSchema + "'"}},

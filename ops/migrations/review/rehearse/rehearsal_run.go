@@ -63,15 +63,16 @@ type rehearsalRun struct {
 
 func (r *rehearsalRun) applicationName() string { return "dbbot rehearsal " + r.id }
 
-// findOrRehearse uses a stored trace if there is one.
+// findOrRehearse uses a stored trace if nothing in the catalogue has changed since.
 func (r *rehearsalRun) findOrRehearse(ctx context.Context, live *apply.Conn) (err error) {
 	if r.real, err = readRealDatabase(ctx, live); err != nil {
 		return r.recordRefusal(err)
 	}
 	r.workload = r.readWorkload(ctx)
 
-	key := fmt.Sprintln(r.options.Alias, r.options.OmitsScratchRows, hashSteps(r.steps), r.real.schema.Fingerprint(nil), r.hashApplication())
-	key += fmt.Sprintln(r.real.maintenanceBytes, r.options.PreparesReverses)
+	key := fmt.Sprintln(r.options.Alias, r.options.OmitsScratchRows, r.options.PreparesReverses, hashSteps(r.steps))
+	key += fmt.Sprintln(live.Server(), r.real.revision, r.real.schema.Fingerprint(nil), r.hashApplication())
+	key += fmt.Sprintln(r.real.maintenanceBytes, r.real.timeZone, r.real.searchPath)
 	releaseKey, err := r.rehearser.claimKey(ctx, key)
 	if err != nil {
 		return err

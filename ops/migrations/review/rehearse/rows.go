@@ -133,10 +133,10 @@ func (r *rehearsalRun) findServerForRows(ctx context.Context) (ops.Secret, error
 }
 
 // connectToCopy opens the sessions for the files and for checks of the size. It refuses a copy that is the real database after all.
-func (r *rehearsalRun) connectToCopy(ctx context.Context, copied scratchdb.Copy) (scratch *scratchDatabase, err error) {
+func (r *rehearsalRun) connectToCopy(ctx context.Context, copied scratchdb.Copy) (_ *scratchDatabase, err error) {
 	options := r.options.scratchServerOptions(r.applicationName())
 	options.URL, options.Settings = copied.URL, map[string]string{"statement_timeout": milliseconds(readTimeout)}
-	scratch = &scratchDatabase{connectOptions: options}
+	scratch := &scratchDatabase{connectOptions: options}
 	scratch.adminConn, err = connect.Open(ctx, options)
 	if err != nil {
 		return nil, err

@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/review/standin"
 	"github.com/dbbot/dbbot/ops/migrations/snapshot"
+	"github.com/dbbot/dbbot/ops/pg/catalog"
 	"github.com/dbbot/dbbot/ops/pg/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/pg/connect"
 	"github.com/dbbot/dbbot/ops/pg/scratchdb"
@@ -37,6 +38,7 @@ type realDatabase struct {
 	timeZone       string
 	locale         scratchdb.Locale
 	schema         snapshot.Schema
+	revision       string   // see catalog.RevisionSQL
 	rightsCommands []string // give a copy of the schema its owners and privileges
 	exemptRoles    []string // row security never applies to them
 
@@ -77,6 +79,7 @@ func readRealDatabase(ctx context.Context, live *apply.Conn) (*realDatabase, err
 	r.Settings["lock_timeout"] = milliseconds(lockTimeout)
 
 	var batch pgx.Batch
+	batch.Queue(catalog.RevisionSQL).QueryRow(connect.ScanInto(&r.revision)) // first, so that it is never too new
 	batch.Queue(realDatabaseSQL).QueryRow(connect.ScanInto(
 		&r.canActBeyond, &r.hasOtherPowers, &r.exemptRoles, &r.maintenanceBytes, &r.unownedTables, &r.hasInheritance,
 		&r.timeZone, &r.locale.Encoding, &r.locale.Collation, &r.locale.Ctype, &r.locale.Provider, &r.locale.Locale))
