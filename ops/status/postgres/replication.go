@@ -39,6 +39,7 @@ type Slot struct {
 	Active             bool         `json:"active"`
 	WALStatus          string       `json:"wal"` // reserved, extended, unreserved or lost; empty if the slot has never kept any WAL
 	KeptWAL            ops.Bytes    `json:"kept"`
+	UnreadWAL          ops.Bytes    `json:"unread"`   // the part of KeptWAL that its reader has not confirmed
 	RemainingWAL       *ops.Bytes   `json:"safe"`     // how much WAL can be written until the slot may lose what its reader needs; nil if there is no limit
 	InactiveFor        ops.Duration `json:"inactive"` // since PostgreSQL 17
 	InvalidationReason string       `json:"reason"`   // why the server invalidated the slot; since PostgreSQL 17

@@ -109,37 +109,34 @@ func judgeSlot(f *ops.Finding, s postgres.Slot, t postgres.Thresholds) {
 		const fix = "The WAL grows until the disk is full. Let the slot's consumer catch up, or drop the slot if the consumer is gone."
 		addProblem(f, ops.Critical, ops.Words(fix), "slot %s keeps %s of WAL", name, s.KeptWAL)
 	case !s.Active && !s.IsUnused() && !IsHarmlessPause(s, t):
-		addProblem(f, ops.Warning,
-			ops.Words("The WAL grows until the disk is full. If the slot's consumer is gone, drop the slot."),
-			"slot %s is inactive and keeps %s of WAL", name, s.KeptWAL)
+		const fix = "The WAL grows until its consumer returns, or the disk is full. " +
+			"Check the consumer's log. If it is gone, drop the slot."
+		addProblem(f, ops.Warning, ops.Words(fix), "slot %s is inactive and keeps %s of WAL", name, s.KeptWAL)
 	}
 }
 
-// Consumers of logical slots restart with each deployment, and some read only a few times a day. A replica should be
-// back after a restart, and only its slot shows that it is gone. The values are dbbot's own choice.
+// A consumer that fails connects again every few seconds, so only its unread WAL shows that it has stopped. A replica
+// should be back after a restart. The values are dbbot's own choice.
 const (
-	maxPausedSlotWAL    = 256 << 20
-	maxPausedReplicaWAL = 16 << 20
-	maxConsumerPause    = ops.Duration(24 * time.Hour)
-	maxReplicaPause     = ops.Duration(10 * time.Minute)
+	maxIdleWAL       = 1 << 10 // a server without writes adds less
+	maxPausedSlotWAL = 256 << 20
+	maxConsumerPause = ops.Duration(24 * time.Hour)
+	maxReplicaPause  = ops.Duration(10 * time.Minute)
 )
 
-// IsHarmlessPause reports whether a slot is inactive, but keeps little WAL, and its consumer can be expected back.
+// IsHarmlessPause reports whether a slot is inactive, but has missed no write, and its consumer can be expected back.
 func IsHarmlessPause(s postgres.Slot, t postgres.Thresholds) bool {
 	hasItsWAL := s.WALStatus == "reserved" || s.WALStatus == "extended"
 	isSmall := s.KeptWAL < maxPausedSlotWAL && !keepsTooMuchWAL(s, t)
 	hasUsedHalfOfLimit := s.RemainingWAL != nil && *s.RemainingWAL < s.KeptWAL
-	if s.Active || !hasItsWAL || !isSmall || hasUsedHalfOfLimit {
+	if s.Active || s.UnreadWAL > maxIdleWAL || !hasItsWAL || !isSmall || hasUsedHalfOfLimit {
 		return false
 	}
 
-	switch {
-	case s.Kind != "physical":
-		return s.InactiveFor < maxConsumerPause
-	case s.InactiveFor == 0: // the server does not know the time
-		return s.KeptWAL < maxPausedReplicaWAL
+	if s.Kind == "physical" {
+		return s.InactiveFor < maxReplicaPause
 	}
-	return s.InactiveFor < maxReplicaPause
+	return s.InactiveFor < maxConsumerPause
 }
 
 func keepsTooMuchWAL(s postgres.Slot, t postgres.Thresholds) bool {

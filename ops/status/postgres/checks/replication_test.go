@@ -50,7 +50,8 @@ func TestInactiveSlotWarnsAndLostSlotIsCritical(t *testing.T) {
 			t.Errorf("finding = %+v, want OK for a small slot", f)
 		}
 
-		v.Replication.Value.Slots[0].KeptWAL += maxPausedSlotWAL
+		pgtest.ExecSQL(t, conn, "CREATE TABLE written AS SELECT generate_series(1, 100) AS n")
+		v = ask()
 		if f := findFinding(ReplicationFindings(v), SlotsTopic); f.Severity != ops.Warning ||
 			!strings.Contains(f.Summary, "slot old_warehouse is inactive and keeps") {
 			t.Errorf("finding = %+v, want a warning about the inactive slot", f)
@@ -165,21 +166,21 @@ func TestArchivingIsCriticalUntilCommandWorks(t *testing.T) {
 	pgtest.PollUntil(t, readFinding, func(f ops.Finding) bool { return f.Severity == ops.OK })
 }
 
-func TestInactiveSlotIsAWarningOnlyIfLargeOrOld(t *testing.T) {
+func TestInactiveSlotIsAWarningIfItMissesWritesOrIsLargeOrOld(t *testing.T) {
 	for name, test := range map[string]struct {
 		slot postgres.Slot
 		want ops.Severity
 	}{
-		"a deployment":          {postgres.Slot{KeptWAL: 372 << 10, InactiveFor: 36 * seconds}, ops.OK},
-		"four reads a day":      {postgres.Slot{KeptWAL: 90 << 20, InactiveFor: 6 * hours}, ops.OK},
-		"before PostgreSQL 17":  {postgres.Slot{KeptWAL: 372 << 10}, ops.OK},
-		"forgotten":             {postgres.Slot{KeptWAL: 372 << 10, InactiveFor: 30 * hours}, ops.Warning},
-		"large":                 {postgres.Slot{KeptWAL: 300 << 20, InactiveFor: minutes}, ops.Warning},
-		"near its limit":        {postgres.Slot{KeptWAL: 90 << 20, RemainingWAL: new(ops.Bytes(1 << 20))}, ops.Warning},
-		"a replica restarts":    {postgres.Slot{Kind: "physical", InactiveFor: minutes}, ops.OK},
-		"a replica is gone":     {postgres.Slot{Kind: "physical", InactiveFor: hours}, ops.Warning},
-		"a replica may be gone": {postgres.Slot{Kind: "physical", KeptWAL: 20 << 20}, ops.Warning},
-		"a replica may restart": {postgres.Slot{Kind: "physical", KeptWAL: 372 << 10}, ops.OK},
+		"no writes since":      {postgres.Slot{KeptWAL: 372 << 10, InactiveFor: 36 * seconds}, ops.OK},
+		"a checkpoint since":   {postgres.Slot{KeptWAL: 90 << 20, UnreadWAL: 232, InactiveFor: hours}, ops.OK},
+		"a failing subscriber": {postgres.Slot{UnreadWAL: 8 << 10, InactiveFor: seconds}, ops.Warning},
+		"before PostgreSQL 17": {postgres.Slot{KeptWAL: 372 << 10, UnreadWAL: 2 << 10}, ops.Warning},
+		"forgotten":            {postgres.Slot{KeptWAL: 372 << 10, InactiveFor: 30 * hours}, ops.Warning},
+		"large":                {postgres.Slot{KeptWAL: 300 << 20, InactiveFor: minutes}, ops.Warning},
+		"near its limit":       {postgres.Slot{KeptWAL: 90 << 20, RemainingWAL: new(ops.Bytes(1 << 20))}, ops.Warning},
+		"a replica restarts":   {postgres.Slot{Kind: "physical", InactiveFor: minutes}, ops.OK},
+		"a replica is gone":    {postgres.Slot{Kind: "physical", InactiveFor: hours}, ops.Warning},
+		"a replica is behind":  {postgres.Slot{Kind: "physical", KeptWAL: 1 << 20, UnreadWAL: 1 << 20}, ops.Warning},
 	} {
 		test.slot.WALStatus = "reserved"
 		f := ops.Finding{Severity: ops.OK}

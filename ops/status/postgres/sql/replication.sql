@@ -19,6 +19,7 @@ SELECT json_build_object(
   'slots', (SELECT coalesce(json_agg(s), '[]') FROM (
     SELECT slot_name AS name, slot_type AS kind, active, wal_status AS wal, coalesce(database, '') AS database,
       pg_wal_lsn_diff(here.lsn, restart_lsn)::bigint AS kept, safe_wal_size AS safe,
+      pg_wal_lsn_diff(here.lsn, coalesce(confirmed_flush_lsn, restart_lsn))::bigint AS unread,
       extract(epoch FROM clock_timestamp() - {{slot inactive since}}) AS inactive,
       {{slot invalidation reason}} AS reason
     FROM pg_replication_slots WHERE NOT temporary
