@@ -149,7 +149,7 @@ func (d DatabaseBackups) unknownBackupError(id string) error {
 	if d.Rules.IsLocalFolder { // the others are from before other changes
 		return &ops.Error{
 			Message: "There is no copy “" + ops.Printable(id, answer.MaxEchoedRunes) + "”.",
-			Hint: "Without a store, dbbot keeps only the last three: /db backup list " +
+			Hint: "Without a store, dbbot keeps a copy for 35 days, if it has room: /db backup list " +
 				command.QuoteArg(d.Target.Database),
 		}
 	}

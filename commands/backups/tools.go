@@ -66,8 +66,9 @@ type RequiredBackupTaker interface {
 	// NewestVerified returns the newest backup that passed its verification, or nil. configured is false if the database has no
 	// backup store.
 	NewestVerified(ctx context.Context, database string) (newest *backup.Backup, configured bool, err error)
-	// CheckLocalCopy returns why dbbot's own folder cannot take a backup of a database without a store now, or nil.
-	CheckLocalCopy(ctx context.Context, database string) error
+	// CheckLocalCopy returns why dbbot's own folder cannot take a backup of a database without a store now, or else
+	// the older copies that would be deleted for room.
+	CheckLocalCopy(ctx context.Context, database string) (displaced []backup.ID, _ error)
 	// PruneLocalCopies follows the change. It deletes taken if that is a local copy and the change had no effect.
 	PruneLocalCopies(ctx context.Context, taken backup.Backup, hadEffect bool) (isDeleted bool)
 	// TakeBackupBeforeMigration takes and verifies a backup as a part of a request. It holds no lock after it returns.

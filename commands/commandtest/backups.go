@@ -115,8 +115,9 @@ type FakeRequiredBackups struct {
 	Newest     *backup.Backup
 	HasNoStore bool // no store is configured
 	ReadErr    error
-	LocalErr   error // result of CheckLocalCopy
-	TakeErr    error // result of TakeBackupBeforeMigration
+	LocalErr   error       // result of CheckLocalCopy
+	Displaced  []backup.ID // the same
+	TakeErr    error       // result of TakeBackupBeforeMigration
 	OnTake     func()
 	TakenCount int
 }
@@ -125,7 +126,9 @@ func (f *FakeRequiredBackups) NewestVerified(context.Context, string) (*backup.B
 	return f.Newest, !f.HasNoStore, f.ReadErr
 }
 
-func (f *FakeRequiredBackups) CheckLocalCopy(context.Context, string) error { return f.LocalErr }
+func (f *FakeRequiredBackups) CheckLocalCopy(context.Context, string) ([]backup.ID, error) {
+	return f.Displaced, f.LocalErr
+}
 
 func (f *FakeRequiredBackups) PruneLocalCopies(context.Context, backup.Backup, bool) bool {
 	return false

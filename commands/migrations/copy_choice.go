@@ -38,7 +38,7 @@ func (t Tools) requireRecoveryPointForLoss(ctx context.Context, target ops.Targe
 	}
 
 	if !b.hasStore {
-		b.localCopyErr = t.RequiredBackups.CheckLocalCopy(ctx, target.Database)
+		b.displacedCopies, b.localCopyErr = t.RequiredBackups.CheckLocalCopy(ctx, target.Database)
 	}
 	if b.localCopyErr != nil {
 		return

@@ -207,8 +207,12 @@ func (m migrationPreview) recoveryParagraph() *answer.Section {
 func (b backupRequirement) announceBackup() string {
 	last := b.newestVerified
 	switch {
+	case b.usesLocalFolder() && len(b.displacedCopies) > 0:
+		newest := b.displacedCopies[len(b.displacedCopies)-1]
+		return "dbbot first takes a backup on its own disk. For room, it deletes " +
+			ops.FormatCount(len(b.displacedCopies), "old backup") + " there, up to " + string(newest) + "."
 	case b.usesLocalFolder():
-		return "dbbot first takes a backup on its own disk, where it keeps the last three."
+		return "dbbot first takes a backup on its own disk, where it stays for 35 days if there is room."
 	case last != nil && !last.IsVerified():
 		return "dbbot first takes a backup, of which it can probably compare only the checksum."
 	case b.verifyPolicy == "never":

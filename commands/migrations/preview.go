@@ -219,16 +219,17 @@ type plannedRestorePoint struct {
 
 // backupRequirement is what the policy requires before a migration, and what there is.
 type backupRequirement struct {
-	database       string
-	rule           policy.Rule
-	isOnlyForLoss  bool // rule.Backup is not from the policy, so it does not replace the policy's other requirements
-	hasStore       bool
-	verifyPolicy   string                  // the setting verify; empty without a store
-	newestVerified *backup.Backup          // nil if there is none
-	lackedTables   backup.OmittedTables    // the plan affects them, and newestVerified leaves out their rows
-	localCopyErr   error                   // why dbbot's own folder cannot replace the missing store
-	storeError     error                   // why the newest backup is unknown
-	restorePoint   backups.ProviderBackups // the restore point that the provider will create
-	now            time.Time
-	advisor        hostvar.Advisor
+	database        string
+	rule            policy.Rule
+	isOnlyForLoss   bool // rule.Backup is not from the policy, so it does not replace the policy's other requirements
+	hasStore        bool
+	verifyPolicy    string                  // the setting verify; empty without a store
+	newestVerified  *backup.Backup          // nil if there is none
+	lackedTables    backup.OmittedTables    // the plan affects them, and newestVerified leaves out their rows
+	displacedCopies []backup.ID             // they make room in dbbot's own folder
+	localCopyErr    error                   // why dbbot's own folder cannot replace the missing store
+	storeError      error                   // why the newest backup is unknown
+	restorePoint    backups.ProviderBackups // the restore point that the provider will create
+	now             time.Time
+	advisor         hostvar.Advisor
 }

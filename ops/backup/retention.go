@@ -15,8 +15,6 @@ import (
 // older backups expire. Without Last, all backups younger than recentBackupTTL stay too.
 type RetentionRules struct {
 	Last, Daily, Weekly, Monthly, Yearly int
-
-	IncludesMigrations bool `yaml:"-" json:"-"` // the rules apply at once to backups from before migrations
 }
 
 type RetentionDecision struct {
@@ -64,7 +62,7 @@ func (r RetentionRules) DecideRetention(backups []Backup, now time.Time, zone *t
 	for i, b := range backups {
 		asNewest := reasonToKeepAsNewest(b, i, newestPassed, newestVerified)
 		byRules := cmp.Or(verifiedReasons[b.ID], notFailedReasons[b.ID])
-		reason := cmp.Or(r.retentionExemptionReason(b, now), asNewest, byRules, clockReasons[b.ID], pause,
+		reason := cmp.Or(retentionExemptionReason(b, now), asNewest, byRules, clockReasons[b.ID], pause,
 			r.reasonToKeepAsRecent(b, now), completeReasons[b.ID])
 		switch {
 		case reason != "":
@@ -85,7 +83,7 @@ func (b Backup) FailedVerification() bool {
 }
 
 // retentionExemptionReason returns why the backup stays whatever the rules say, or nothing if the rules apply.
-func (r RetentionRules) retentionExemptionReason(b Backup, now time.Time) string {
+func retentionExemptionReason(b Backup, now time.Time) string {
 	switch {
 	case b.IsKeptWithoutLimit():
 		return "someone keeps it"
@@ -94,7 +92,7 @@ func (r RetentionRules) retentionExemptionReason(b Backup, now time.Time) string
 		return "until " + day + ", because " + ops.RedactedExcerpt(b.KeepReason.Why)
 	case len(b.ActiveLeases(now)) > 0:
 		return "in use by " + ops.PrintableName(b.ActiveLeases(now)[0].By)
-	case b.By == ByMigration && !r.IncludesMigrations && now.Sub(b.Started) < migrationBackupTTL:
+	case b.By == ByMigration && now.Sub(b.Started) < migrationBackupTTL:
 		return "taken before a migration, for 35 days"
 	}
 	return ""

@@ -28,8 +28,8 @@ func (c Config) WithLocalCopies(d Database) Database {
 
 	settings := *d.BackupSettings()
 	settings.Store = (&url.URL{Scheme: "file", Path: c.localCopyDir()}).String()
-	settings.Keep = backup.RetentionRules{Last: 3, IncludesMigrations: true}
-	settings.Verify = "never" // a test restore needs room that nobody has planned
+	settings.Keep = backup.RetentionRules{Last: 3} // beside those of the last 35 days
+	settings.Verify = "never"                      // a test restore needs room that nobody has planned
 	d.Backup = &settings
 	return d
 }

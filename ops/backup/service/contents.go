@@ -1,16 +1,13 @@
 package service
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/backup/dump"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
@@ -104,6 +101,9 @@ func (s *Service) TakeBackupBeforeMigration(
 		if err := folder.CreateLocalCopyFolder(); err != nil {
 			return backup.Backup{}, &ops.Error{Message: "dbbot could not create its folder for copies.", Cause: err}
 		}
+		if err := s.makeRoomForLocalCopy(ctx, database); err != nil {
+			return backup.Backup{}, err
+		}
 	}
 
 	taken, err := s.TakeAndVerify(ctx, database, origin, progress)
@@ -111,55 +111,6 @@ func (s *Service) TakeBackupBeforeMigration(
 		return backup.Backup{}, err
 	}
 	return taken, nil
-}
-
-// PruneLocalCopies follows the change for which a backup was taken, and does nothing in a store. A change without
-// effect gives up its copy, which would otherwise displace an older one with other values.
-func (s *Service) PruneLocalCopies(ctx context.Context, taken backup.Backup, hadEffect bool) (isDeleted bool) {
-	if taken.ID == "" || s.databases[taken.Database].LocalFolder == nil {
-		return false
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
-	defer cancel()
-
-	var err error
-	if hadEffect {
-		_, _, err = s.Prune(ctx, taken.Database, nil)
-	} else {
-		err = s.withStore(ctx, taken.Database, func(o storeCatalogue) error { return o.Discard(ctx, taken.ID) })
-	}
-	if err != nil && s.Log != nil { // the next change prunes again
-		s.Log.Warn("backups: a local copy was not deleted", "database", taken.Database, "cause", err)
-	}
-	return !hadEffect && err == nil
-}
-
-// localCopyReserve stays free on dbbot's disk, for its own tables and for temporary servers.
-const localCopyReserve = 2 << 30
-
-// CheckLocalCopy returns why dbbot's own folder cannot take a backup now, or nil. It writes nothing.
-func (s *Service) CheckLocalCopy(ctx context.Context, database string) error {
-	options, err := s.dumpOptions(ctx, database, Origin{})
-	if err := cmp.Or(s.databases[database].LocalFolder.CheckLocalCopyFolder(), err); err != nil {
-		return err
-	}
-
-	options.SkipsStoreTest = true
-	preview, err := dump.Preflight(ctx, options)
-	if err != nil {
-		return err
-	}
-
-	freeBytes, isKnown := options.Store.(backup.FreeSpaceReporter).FreeSpace()
-	if !isKnown {
-		return &ops.Error{Message: "dbbot cannot read the free space of its disk."}
-	}
-	if freeBytes-preview.TableBytes < localCopyReserve {
-		const format = "dbbot's disk has only %s free. It needs up to %s, and then %s must stay free."
-		return &ops.Error{Message: fmt.Sprintf(format,
-			ops.Bytes(freeBytes), ops.Bytes(preview.TableBytes), ops.Bytes(localCopyReserve))}
-	}
-	return nil
 }
 
 // cleanupTimeout applies to each database.

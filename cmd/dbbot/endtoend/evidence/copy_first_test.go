@@ -112,8 +112,8 @@ func TestEachValueThatARandomFileRemovesIsInTheCopyBeforeItsRun(t *testing.T) {
 
 	kept, err := filepath.Glob(filepath.Join(dir, "copies", "shop", "*"))
 	list := shop.askInSlack("backup list shop")
-	if err != nil || len(kept) != 3 || !strings.Contains(list, "only copies from before changes") {
-		t.Fatalf("got %q and %v, want the last three:\n%s", kept, err, list)
+	if err != nil || len(kept) < copies || !strings.Contains(list, "only copies from before changes") {
+		t.Fatalf("got %q and %v, want all %d copies:\n%s", kept, err, copies, list)
 	}
 
 	const failsInProduction = "UPDATE pages SET title = (1 / (current_database() <> 'shop')::int)::text;"
