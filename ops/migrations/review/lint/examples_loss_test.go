@@ -81,6 +81,18 @@ var lossExamples = []ruleExample{
 		},
 	},
 	{
+		rule: "set-unlogged",
+		reported: []string{
+			"ALTER TABLE big SET UNLOGGED",
+			"ALTER TABLE empty SET UNLOGGED",
+			"DO $$ BEGIN ALTER TABLE empty ADD a int, SET UNLOGGED; END $$",
+		},
+		accepted: []string{
+			"ALTER TABLE big SET LOGGED",
+			"CREATE TABLE t (a int); ALTER TABLE t SET UNLOGGED",
+		},
+	},
+	{
 		rule: "change-without-where",
 		reported: []string{
 			"UPDATE big SET total = 0",

@@ -75,6 +75,9 @@ var rules = []rule{
 		"It locks and rewrites every row. The table can double in size."),
 	newStatementRule("delete-rows", LosesData, Note, checkWithQueriesToo(checkDeletedRows),
 		"The rows are lost. dbbot does not know how many."),
+	newStatementRule("set-unlogged", OtherHarm, Warning,
+		checkAlterCommands(checkSetUnlogged, pg.AlterTableType_AT_SetUnLogged),
+		"A failover empties it too, and replicas cannot read it."),
 	newStatementRule("bucket-access", ChangesAccess, Warning,
 		checkBucketAccess, "The public URLs of its files stop working."),
 

@@ -70,6 +70,14 @@ func checkDropColumn(s *judgedStatement, table string, c *pg.AlterTableCmd) {
 	s.addRelevantFinding(f)
 }
 
+func checkSetUnlogged(s *judgedStatement, table string, _ *pg.AlterTableCmd) {
+	if s.schema.IsCreated(table) || s.schema.Tables[table].Unlogged {
+		return
+	}
+	const format = "%s loses all its rows at the next crash."
+	s.addRelevantFinding(Finding{Table: table}.withMessage(format, schema.DisplayName(table)))
+}
+
 // addsColumnAgain reports whether the file leaves a column with this name. Prisma changes some types like this.
 func (j *judgedStatement) addsColumnAgain(table, name string) bool {
 	isAdded := false
