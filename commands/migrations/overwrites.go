@@ -34,7 +34,7 @@ func (m migrationPreview) describeOverwrites() string {
 func (m migrationPreview) describePossibleOverwrites() string {
 	var columns []string
 	for _, work := range slices.Concat(m.WorkByStep...) {
-		if work.MayOverwrite {
+		if work.MayOverwrite || work.MayFillNulls {
 			columns = append(columns, work.OverwrittenColumns...)
 		}
 	}
@@ -61,8 +61,8 @@ func listOverwrittenColumns(s apply.PreparedStep) (columns []string) {
 		isDropped := func(drop effects.Effect) bool {
 			return drop.TableKey() == e.TableKey() && (drop.IsOfRelation() || drop.Name == e.Name)
 		}
-		mayReplace := e.Is(effects.Update, effects.Retype) && !e.KeepsValues && !tracker.IsNew(e)
-		if mayReplace && !slices.ContainsFunc(drops, isDropped) {
+		mayReplace := e.Is(effects.Update) || (e.Is(effects.Retype) && !e.KeepsValues)
+		if mayReplace && !tracker.IsNew(e) && !slices.ContainsFunc(drops, isDropped) {
 			columns = append(columns, e.Table.GetRelname()+"."+e.Name)
 		}
 		tracker.Track(e)

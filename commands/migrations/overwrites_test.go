@@ -14,6 +14,7 @@ import (
 
 func TestFileThatOverwritesValuesGetsBackupAndKeepsItsColour(t *testing.T) {
 	const overwrite = "UPDATE orders SET total = 0 WHERE id = 7;"
+	const fillsNewColumn = "ALTER TABLE orders ADD rank int; UPDATE orders SET rank = 0 WHERE id = 7;"
 	const backupFirst = "This may change or remove values, such as those of orders.total. dbbot first takes a backup."
 	const noBackup = "This may change or remove values, such as those of orders.total, and dbbot takes no backup first."
 	old := backupOfAge(999 * time.Hour)
@@ -25,7 +26,8 @@ func TestFileThatOverwritesValuesGetsBackupAndKeepsItsColour(t *testing.T) {
 		backups FakeRequiredBackups
 		want    string
 	}{
-		"fills NULL":       {sql: "UPDATE orders SET total = 0 WHERE id = 7 AND total IS NULL;", want: "no data loss"},
+		"fills NULL":       {sql: "UPDATE orders SET total = 0 WHERE id = 7 AND total IS NULL;", want: backupFirst},
+		"fills a new one":  {sql: fillsNewColumn, want: "no data loss"},
 		"recent backup":    {sql: overwrite, backups: FakeRequiredBackups{Newest: backupOfAge(0)}, want: backupFirst},
 		"old backup":       {sql: overwrite, backups: FakeRequiredBackups{Newest: old}, want: backupFirst},
 		"unreadable store": {sql: overwrite, backups: FakeRequiredBackups{ReadErr: unreadable}, want: backupFirst},
@@ -62,12 +64,12 @@ func TestMigrateDownNamesTheValuesThatWereNotSaved(t *testing.T) {
 
 		"WITH u AS (UPDATE orders SET total = 0 RETURNING id) SELECT count(*) FROM u;": "orders.total",
 		"ALTER TABLE orders ALTER total TYPE int USING total * 100;":                   "orders.total",
+		"UPDATE orders SET total = 0 WHERE total IS NULL;":                             "orders.total",
 		"ALTER TABLE notes ADD total int; UPDATE orders SET total = 0;":                "orders.total",
 		"ALTER TABLE orders ADD IF NOT EXISTS total int; UPDATE orders SET total = 0;": "orders.total",
 
 		function: "",
 		"ALTER TABLE orders ALTER total TYPE bigint USING total::bigint;":            "",
-		"UPDATE orders SET total = 0 WHERE total IS NULL;":                           "",
 		"CREATE TABLE fresh AS TABLE orders; UPDATE fresh SET total = 0;":            "",
 		"ALTER TABLE orders ADD IF NOT EXISTS rank int; UPDATE orders SET rank = 1;": "",
 	} {

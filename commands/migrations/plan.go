@@ -156,9 +156,9 @@ func (t Tools) previewAndRehearseMigration(
 		a.usedColumns, _ = t.readUsedColumns(ctx, a.DatabaseMigrations) // a deferral reads them again, or fails
 		a.commitEnds = t.listLastMigrationsOfWaitingCommits(ctx, a.Target)
 	}
-	a.mayOverwrite = a.MayOverwriteValues()
 	appliesMergedFiles := request.Origin == review.Merged && !steps[0].Down
 	a.forecastsUndo = appliesMergedFiles && !wanted.skipsRehearsal && t.TaskRecords != nil
+	a.mayOverwrite = a.MayOverwriteValues() || (a.MayDestroyInformation() && !a.willHaveUndo(wanted))
 	a.adaptReviewToUndo()
 	if a.needsBackup() {
 		t.requireRecoveryPointForLoss(ctx, wanted.target, &a.backup)

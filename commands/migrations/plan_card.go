@@ -92,7 +92,7 @@ func (m migrationPreview) addEvidence(short *answer.View) {
 			trial = "Tried on a copy of the rows:"
 		}
 		result := "no data loss, no long locks."
-		if m.MayOverwriteValues() {
+		if m.MayOverwriteValues() || m.mayOverwrite {
 			result = "no long locks."
 		}
 		goodNews = answer.JoinNonEmpty(" ", trial, result, goodNews)

@@ -55,7 +55,7 @@ func ReviewStatement(
 			return f.LosesData || f.Rule == lint.SideEffectsRule // the card of a statement has its own list of triggers
 		}))
 	} else {
-		preview.mayOverwrite = result.MayOverwriteValues()
+		preview.mayOverwrite = result.MayDestroyInformation()
 	}
 	for _, f := range preview.Findings {
 		if f.PredictsRefusal() && (f.Rule == "lacks-right" || f.Rule == "does-not-fit") { // no earlier statement can change that
@@ -109,8 +109,8 @@ func (s *StatementReview) SwitchToBatches(hasBackup bool) (destroysValues bool) 
 	m := &s.preview
 	m.ReplaceFindings(slices.DeleteFunc(m.Findings, isAboutLockedRows))
 	s.isInBatches = true
-	m.mayOverwrite = m.MayOverwriteValues() && !hasBackup
-	return m.MayOverwriteValues()
+	m.mayOverwrite = m.MayDestroyInformation() && !hasBackup
+	return m.MayDestroyInformation()
 }
 
 func (s StatementReview) Severity() ops.Severity { return s.preview.severity() }

@@ -60,6 +60,15 @@ func (t Tools) promiseUndo(ctx context.Context, m migrationPreview, wanted wante
 	return undoPlan, reverse.SaveProvedSet(ctx, t.TaskRecords, buildProvedSetKey(m.Target.Database, m.steps), set)
 }
 
+// willHaveUndo reports whether the run either saves the old values of all files, or stops. See promiseUndo.
+func (m migrationPreview) willHaveUndo(wanted wantedSteps) bool {
+	if isNewRequest := wanted.requestedNames == nil; isNewRequest {
+		return m.hasProvedReverse()
+	}
+	isRehearsed := len(m.Rehearsal.Reverses.Reverses) > 0
+	return wanted.undoPlan == undoPromised && (m.hasProvedReverse() || !isRehearsed)
+}
+
 func canPromiseUndo(steps []apply.PreparedStep, set reverse.Set) bool {
 	_, reason := findUndoObstacle(steps, set)
 	return reason == "" && slices.ContainsFunc(set.Reverses, func(r *reverse.Reverse) bool { return r != nil })

@@ -109,7 +109,7 @@ const minCriticalRows = 1_000_000
 
 func (b batchCard) lossSection() *answer.Section {
 	if !b.destroysValues {
-		lines := answer.NonEmptyLines("It only fills empty values. There is no Undo.")
+		lines := answer.NonEmptyLines("It only fills a column that has no value yet. There is no Undo.")
 		return newSentenceSection("undo", "Undo", ops.NoSeverity, lines)
 	}
 

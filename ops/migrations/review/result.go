@@ -146,6 +146,13 @@ func (r Result) MayOverwriteValues() bool {
 	return isFound && !r.isNewDatabase
 }
 
+// MayDestroyInformation is also true if afterwards nothing would show which values were NULL.
+func (r Result) MayDestroyInformation() bool {
+	mayFillNulls := func(work lint.StatementWork) bool { return work.MayFillNulls }
+	isFound := slices.ContainsFunc(slices.Concat(r.WorkByStep...), mayFillNulls)
+	return r.MayOverwriteValues() || (isFound && !r.isNewDatabase)
+}
+
 // FindUncheckedStatement returns the first cast or write of a step that was neither counted nor tried on rows.
 func (r Result) FindUncheckedStatement(step int) (_ script.Statement, found bool) {
 	hasPassedOnRows := r.Rehearsal.HasRows && r.HasPassedRehearsal()

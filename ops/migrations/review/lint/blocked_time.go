@@ -26,8 +26,9 @@ type StatementWork struct {
 
 	HasUncheckedRows bool // it casts or writes, and neither a count nor a rehearsal has shown that the rows allow it
 	MayOverwrite     bool // nothing proves that it keeps all values from before the plan
+	MayFillNulls     bool // in a column with other values, from which nothing tells the new ones afterwards
 
-	OverwrittenColumns []string       // such as "orders.total". MayOverwrite can have other causes too
+	OverwrittenColumns []string       // such as "orders.total". It has those of MayFillNulls too
 	SavingLocks        []locking.Lock // dbbot takes them before the statement, to save values for an undo
 	SavingTime         time.Duration  // of the whole file's values, at its last statement
 	OutlastedCopy      string         // the table whose copy for an undo would keep others waiting for slow work

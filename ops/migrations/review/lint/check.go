@@ -68,7 +68,8 @@ type FactQueries struct {
 	ToAnalyze []string
 	// RowCounts are for Facts.CountedRows. They count the rows because of which PostgreSQL would refuse a statement.
 	RowCounts []string
-	// Conversions are for Facts.CountedRows too. They compute new values, and fail if the statement would.
+	// Conversions are for Facts.CountedRows too. They compute new values, and fail if the statement would. Searches
+	// for a value in a column follow them, because they may read a whole table.
 	Conversions []string
 	// Functions are for Facts.CalledFunctions. They are names without a schema.
 	Functions []string
@@ -83,7 +84,7 @@ func ListFactQueries(steps []ParsedStep, f schema.Facts) FactQueries {
 	return FactQueries{
 		ToAnalyze:   check.queriesToAnalyze,
 		RowCounts:   slices.Concat(check.countQueries, check.writeQueries),
-		Conversions: check.conversionQueries,
+		Conversions: slices.Concat(check.conversionQueries, check.valueSearches),
 		Functions:   slices.Sorted(maps.Keys(check.calledFunctions)),
 	}
 }
@@ -151,15 +152,16 @@ func (j judgedStatement) checkStatement(index int, statement script.Statement) (
 		}
 	}
 
-	mayOverwrite := false
+	var mayOverwrite, mayFillNulls bool
 	var overwritten []string
 	for _, executed := range statement.ExecutedStatements() {
 		executed.Node = j.schema.QualifyNames(executed.Node)
 		judged := j
 		judged.index, judged.Statement = index, executed
-		lacksProof, columns := judged.mayOverwriteValues()
-		mayOverwrite = mayOverwrite || lacksProof
-		overwritten = append(overwritten, columns...)
+		search := judged.searchOverwrites()
+		mayOverwrite = mayOverwrite || search.mayOverwrite
+		mayFillNulls = mayFillNulls || search.mayFillNulls
+		overwritten = append(overwritten, search.columns...)
 		judged.locks = j.file.TracedOrExpectedLocks(index, executed, j.schema.Facts)
 		for n, l := range judged.locks {
 			judged.locks[n].New = l.New || j.schema.IsCreated(l.Relation) // nobody waits for a relation that the plan creates
@@ -195,6 +197,7 @@ func (j judgedStatement) checkStatement(index int, statement script.Statement) (
 		j.plan.recordInputRules(executed.Node)
 	}
 	work.MayOverwrite = (j.mayOverwriteInText(statement) || mayOverwrite) && !isAlreadyApplied
+	work.MayFillNulls = mayFillNulls && !isAlreadyApplied
 	work.OverwrittenColumns = overwritten
 	return findings, work
 }

@@ -1,12 +1,14 @@
 package lint
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/pg/catalog"
 	"github.com/dbbot/dbbot/ops/pg/effects"
 	"github.com/dbbot/dbbot/ops/pg/script"
+	"github.com/dbbot/dbbot/ops/pg/sqltree"
 )
 
 // overwriteSearch tries to prove that a statement keeps all values from before the plan, whichever rows there are.
@@ -16,6 +18,7 @@ type overwriteSearch struct {
 	*judgedStatement
 	readFunctions map[string]bool
 	mayOverwrite  bool
+	mayFillNulls  bool     // in a column with other values, from which nothing tells the new ones afterwards
 	columns       []string // see StatementWork.OverwrittenColumns
 }
 
@@ -23,14 +26,15 @@ type overwriteSearch struct {
 type overwriteHistory struct {
 	createdFunctions map[string][]string                // the statements that create them, by name
 	calledFunctions  map[string]bool                    // see FactQueries
+	valueSearches    []string                           // the same
 	indirectWrites   map[string][]catalog.ActiveTrigger // by table, in addition to those of the facts
 
 	hasUnknownFunctions   bool // an extension or a rename has added names that the facts lack
 	hasWritingExpressions bool // a new default, view or policy calls a function that may overwrite values
 }
 
-// mayOverwriteValues expects the schema before the statement.
-func (j *judgedStatement) mayOverwriteValues() (_ bool, columns []string) {
+// searchOverwrites expects the schema before the statement.
+func (j *judgedStatement) searchOverwrites() overwriteSearch {
 	search := overwriteSearch{judgedStatement: j, readFunctions: map[string]bool{}}
 	switch {
 	case j.Node.GetDoStmt() != nil: // see mayOverwriteInText
@@ -40,7 +44,7 @@ func (j *judgedStatement) mayOverwriteValues() (_ bool, columns []string) {
 	default:
 		search.readSchemaChange()
 	}
-	return search.mayOverwrite, search.columns
+	return search
 }
 
 // mayOverwriteInText is for the parts of a statement that neither its tree nor its executed statements have.
@@ -56,8 +60,12 @@ func (o *overwriteSearch) requireProof(isProved bool) { o.mayOverwrite = o.mayOv
 func (o *overwriteSearch) requireProofFor(e effects.Effect, isProved bool) {
 	o.requireProof(isProved)
 	if !isProved && e.Object == effects.Column {
-		o.columns = append(o.columns, schema.DisplayName(o.schema.KeyOfRelation(e.Table))+"."+e.Name)
+		o.noteColumn(e)
 	}
+}
+
+func (o *overwriteSearch) noteColumn(e effects.Effect) {
+	o.columns = append(o.columns, schema.DisplayName(o.schema.KeyOfRelation(e.Table))+"."+e.Name)
 }
 
 func (o *overwriteSearch) readEffects(found []effects.Effect) {
@@ -74,6 +82,10 @@ func (o *overwriteSearch) readEffects(found []effects.Effect) {
 			o.readWrite(key, triggerEvents[e.Action], e.Name)
 			keepsValues := e.Is(effects.Insert) || e.KeepsValues || o.isNewColumn(key, e.Name)
 			o.requireProofFor(e, keepsValues && !e.Cascades)
+			if e.KeepsValues && !o.isNewColumn(key, e.Name) && !o.isWhollyNull(key, e.Name) {
+				o.mayFillNulls = true
+				o.noteColumn(e)
+			}
 		}
 		o.requireProof(!e.IsInCode || !o.plan.hasWritingExpressions)
 	}
@@ -125,4 +137,19 @@ func (o *overwriteSearch) isNewTable(key string) bool {
 func (o *overwriteSearch) isNewColumn(key, name string) bool {
 	column, _ := o.schema.Tables[key].Column(name)
 	return column.AddedByPlan || o.isNewTable(key)
+}
+
+// isWhollyNull reports whether PostgreSQL has found no value in a column. Without its answer, it queues the query.
+func (o *overwriteSearch) isWhollyNull(key, column string) bool {
+	if !o.isColumnFromBeforePlan(key, column) {
+		return false
+	}
+
+	const searchSQL = "SELECT count(*) FROM (SELECT FROM %s WHERE num_nonnulls(%s) > 0 LIMIT 1) r"
+	query := fmt.Sprintf(searchSQL, sqltree.TableSQL(schema.SplitKey(key)), sqltree.QuoteIdentifier(column))
+	count, hasRun := o.schema.CountedRows[query]
+	if !hasRun && len(o.plan.valueSearches) < maxCountQueries && !slices.Contains(o.plan.valueSearches, query) {
+		o.plan.valueSearches = append(o.plan.valueSearches, query)
+	}
+	return hasRun && count == 0
 }

@@ -106,21 +106,26 @@ func (j *judgedStatement) listAlterCommands(statements []script.Statement, table
 // countValues counts the values of a column if that takes about a second at most, and otherwise estimates them. It returns 0 and
 // false if their number is unknown.
 func (j *judgedStatement) countValues(table, column string) (count int64, isExact bool) {
-	schemaName, name := schema.SplitKey(table)
-	before, _ := j.schema.TableBeforePlan(table)
-	_, existed := before.Column(column)
-	mayBeRenamed := j.schema.RanUnknownCode() || j.schema.MayHaveCreated(name) || j.schema.MayHaveCreated(column)
-	if !existed || mayBeRenamed {
+	if !j.isColumnFromBeforePlan(table, column) {
 		return 0, false
 	}
 
 	const maxCountedBytes = 200 << 20
-	tableSQL := sqltree.TableSQL(schemaName, name)
+	tableSQL := sqltree.TableSQL(schema.SplitKey(table))
 	if size := j.schema.TableWithPartitions(table); size.RowCount() < largeTableRows && size.Bytes < maxCountedBytes {
 		return j.readOrQueueNumber("SELECT count(" + sqltree.QuoteIdentifier(column) + ") FROM " + tableSQL)
 	}
 	count, _ = j.readOrQueueNumber(fmt.Sprintf(estimatedValuesSQL, ops.QuoteLiteral(table), ops.QuoteLiteral(column), ops.QuoteLiteral(tableSQL)))
 	return count, false
+}
+
+// isColumnFromBeforePlan reports whether a query that runs now would read the column that the statement means.
+func (j *judgedStatement) isColumnFromBeforePlan(table, column string) bool {
+	_, name := schema.SplitKey(table)
+	before, _ := j.schema.TableBeforePlan(table)
+	_, existed := before.Column(column)
+	mayBeRenamed := j.schema.RanUnknownCode() || j.schema.MayHaveCreated(name) || j.schema.MayHaveCreated(column)
+	return existed && !mayBeRenamed
 }
 
 // findPossibleNewName returns a column of the same type that the file adds and does not fill. Prisma and Drizzle write a rename

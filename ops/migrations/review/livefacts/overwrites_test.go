@@ -188,3 +188,30 @@ func TestSQLAloneShowsWhetherFileMayOverwriteValues(t *testing.T) {
 		}
 	}
 }
+
+func TestFillingNullKeepsInformationOnlyInNewOrEmptyColumn(t *testing.T) {
+	t.Parallel()
+	url := clustertest.NewDatabase(t)
+	clustertest.Exec(t, url, overwriteSchemaSQL, "INSERT INTO orders (id, note) VALUES (1, NULL), (2, 'a')")
+	r := openReader(t, url, planner.GolangMigrate)
+
+	const swapSQL = "ALTER TABLE orders DROP total; ALTER TABLE orders RENAME note TO total;"
+	for sql, want := range map[string]bool{
+		"UPDATE orders SET note = '' WHERE note IS NULL":                          true,
+		"UPDATE orders SET total = coalesce(total, 0), note = coalesce(note, '')": true,
+		upsertSQL + "DO UPDATE SET note = '' WHERE orders.note IS NULL":           true,
+		swapSQL + "UPDATE orders SET total = '' WHERE total IS NULL":              true,
+
+		"UPDATE orders SET total = 0 WHERE total IS NULL":            false,
+		addRankSQL + "UPDATE orders SET rank = 0 WHERE rank IS NULL": false,
+	} {
+		steps := lint.ParseSteps([]planner.Step{{Migration: planner.Migration{Up: &planner.File{SQL: []byte(sql)}}}})
+		facts, err := r.ReadPlanFacts(t.Context(), lint.MentionedRelations(steps), steps)
+		testkit.FailOnError(t, err)
+
+		_, work := lint.CheckAndEstimate(steps, facts)
+		if got := work[0][len(work[0])-1].MayFillNulls; got != want {
+			t.Errorf("%s: may fill NULL beside values = %t, want %t", sql, got, want)
+		}
+	}
+}
