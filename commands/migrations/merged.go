@@ -195,6 +195,9 @@ func (m MergedMigrations) ExplainOutdated(r approval.Request) string {
 		}
 	}
 
+	if reason := plan.explainSkippedFile(m.status); reason != "" {
+		return reason
+	}
 	steps, err := planUpSteps(m.status, wantedSteps{}.limitToPlan(plan))
 	if err != nil {
 		return answer.ErrorText(err)

@@ -47,16 +47,28 @@ func TestRequestRepeatsOnlyFilesThatEarlierOneLeftPending(t *testing.T) {
 	}
 }
 
-func TestOlderFileStaysInPlanIfItCouldNotRunAfterRequestedOne(t *testing.T) {
-	older := planner.Migration{Name: "1_older", Version: 1, Up: &planner.File{}}
-	requested := planner.Migration{Name: "2_requested", Version: 2, Up: &planner.File{}}
-	for tool, want := range map[planner.Tool]string{
-		planner.GolangMigrate: older.Name, planner.Drizzle: older.Name, planner.Prisma: requested.Name,
+func TestRequestIsOutdatedByPendingFileBeforeOneOfItsOwn(t *testing.T) {
+	plan := MigrationPlan{Steps: []plannedStep{{Name: "2_drop"}, {Name: "4_index"}}}
+	for pending, want := range map[string]struct{ steps, skipped string }{
+		"2_drop 4_index":                {"2_drop 4_index", ""},
+		"2_drop 4_index 5_later":        {"2_drop 4_index", ""},
+		"1_copy 2_drop 4_index":         {"1_copy 2_drop 4_index", "1_copy"},
+		"2_drop 3_fill 4_index 5_later": {"2_drop 3_fill 4_index", "3_fill"},
 	} {
-		status := planner.Status{Tool: tool, Pending: []planner.Migration{older, requested}}
-		steps, err := planUpSteps(status, wantedSteps{requestedNames: []string{requested.Name}})
-		if err != nil || steps[0].Migration.Name != want {
-			t.Errorf("%s without a history: steps = %+v, %v; want %s first", tool, steps, err, want)
+		for _, tool := range []planner.Tool{planner.GolangMigrate, planner.Drizzle, planner.Prisma, planner.Goose} {
+			status := planner.Status{Tool: tool}
+			for name := range strings.FieldsSeq(pending) {
+				status.Pending = append(status.Pending, planner.Migration{Name: name, Up: &planner.File{}})
+			}
+
+			steps, err := planUpSteps(status, wantedSteps{}.limitToPlan(plan))
+			names := ops.Map(steps, func(s planner.Step) string { return s.Migration.Name })
+			if err != nil || strings.Join(names, " ") != want.steps {
+				t.Errorf("%s with %s: steps = %v, %v; want %s", tool, pending, names, err, want.steps)
+			}
+			if skipped, _, _ := strings.Cut(plan.explainSkippedFile(status), " "); skipped != want.skipped {
+				t.Errorf("%s with %s: skipped file = %q, want %q", tool, pending, skipped, want.skipped)
+			}
 		}
 	}
 }

@@ -41,7 +41,10 @@ func describeMigrationDifference(approvedPlan, newPlan MigrationPlan) string {
 		return fmt.Sprintf("The database is now at %s. At the approval it was at %s.", answer.VersionText(newPlan.From), answer.VersionText(approvedPlan.From))
 	}
 	for i, s := range approvedPlan.Steps {
+		isNewFile := i < len(newPlan.Steps) && !slices.Contains(approvedPlan.listNames(), newPlan.Steps[i].Name)
 		switch {
+		case isNewFile && !s.Down && slices.Contains(newPlan.listNames(), s.Name):
+			return describeEarlierFile(newPlan.Steps[i].Name)
 		case i >= len(newPlan.Steps) || newPlan.Steps[i].Name != s.Name:
 			return "The pending migrations have changed since the approval."
 		case newPlan.Steps[i].Sum != s.Sum && s.ReverseOf != 0:
@@ -192,6 +195,7 @@ func (m migrationChange) createRecoveryPointAndMigrate(
 	if err != nil {
 		return answer.View{}, err
 	}
+	run.CheckHistory = m.tools.newSkippedFileCheck(ctx, plan, files)
 	m.tools.recordDataUndos(ctx, request, stored, steps)
 	report, err := m.tools.chooseRunner(plan).RunSteps(ctx, run)
 	hasFinishedNone := err != nil && len(report.FinishedSteps) == 0
@@ -321,7 +325,7 @@ func (m MigrationPlan) describePartialRun(finishedCount int) answer.Text {
 		format = "dbbot has undone %d of %d files: %v. Not undone: %v."
 	}
 	const maxNames = 5
-	names := ops.Map(m.Steps, func(s plannedStep) string { return s.Name })
+	names := m.listNames()
 	finished := answer.TruncatedLiteralNames(names[:finishedCount], maxNames)
 	others := answer.TruncatedLiteralNames(names[finishedCount:], maxNames)
 	return answer.Textf(format, finishedCount, len(names), finished, others)

@@ -1,13 +1,16 @@
 package migrations
 
 import (
+	"context"
 	"encoding/json"
 	"slices"
 
+	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/policy"
 )
 
 // UpCommand applies the pending migrations in the order of the migration tool.
@@ -16,30 +19,75 @@ func UpCommand(t Tools) command.Command {
 }
 
 func (w wantedSteps) limitToPlan(approved MigrationPlan) wantedSteps {
-	w.requestedNames = ops.Map(approved.Steps, func(s plannedStep) string { return s.Name })
+	w.requestedNames = approved.listNames()
 	w.undoPlan = approved.Undo
 	return w
 }
 
-// planUpSteps leaves out the migrations that were merged after an existing request. One that sorts before a requested
-// one stays in the plan if the tool could never run it afterwards.
+// planUpSteps ends the plan of an existing request at its last file. A file that was merged since and sorts earlier
+// stays in the plan, so the approval no longer fits.
 func planUpSteps(status planner.Status, wanted wantedSteps) ([]planner.Step, error) {
-	isRequested := func(m planner.Migration) bool { return slices.Contains(wanted.requestedNames, m.Name) }
-	requested := ops.Filter(status.Pending, isRequested)
-	if len(wanted.requestedNames) == 0 || len(status.Failed)+len(requested) == 0 {
+	count := len(status.Failed) + len(listPendingUpTo(status, wanted.requestedNames))
+	if len(wanted.requestedNames) == 0 || count == 0 {
 		return status.PlanUp(wanted.count, wanted.toVersion)
 	}
 
-	tool := status.Tool.Definition()
-	wouldSkipOlderFiles := tool.SkipsFilesBeforeFirst && status.CurrentVersion == ""
-	if tool.RunsOlderFiles && !wouldSkipOlderFiles {
-		status.Pending = requested
-	}
-	count := len(status.Failed) + len(requested)
 	if wanted.count > 0 {
 		count = min(count, wanted.count)
 	}
 	return status.PlanUp(count, wanted.toVersion)
+}
+
+// listPendingUpTo returns the pending migrations up to the last one that is requested.
+func listPendingUpTo(status planner.Status, requestedNames []string) []planner.Migration {
+	for i, m := range slices.Backward(status.Pending) {
+		if slices.Contains(requestedNames, m.Name) {
+			return status.Pending[:i+1]
+		}
+	}
+	return nil
+}
+
+func (m MigrationPlan) listNames() []string {
+	return ops.Map(m.Steps, func(s plannedStep) string { return s.Name })
+}
+
+// explainSkippedFile names a pending file that the plan lacks, and that must run before one of its own. It returns ""
+// if there is none.
+func (m MigrationPlan) explainSkippedFile(status planner.Status) string {
+	names := m.listNames()
+	skipped := ops.Subtract(planner.Names(listPendingUpTo(status, names)), names)
+	if len(skipped) == 0 {
+		return ""
+	}
+	return describeEarlierFile(skipped[0])
+}
+
+func describeEarlierFile(name string) string {
+	return answer.ShortName(name) + " was added since this request, and must run first."
+}
+
+// newSkippedFileCheck returns the check that precedes the first file of a run, or nil for a plan that goes down.
+// It reads the folder again after a backup, which can take minutes.
+func (t Tools) newSkippedFileCheck(
+	ctx context.Context, plan MigrationPlan, files FolderReading,
+) func(planner.History) error {
+	if plan.Steps[0].Down {
+		return nil
+	}
+	if plan.Backup == policy.BeforeMigration || plan.RestorePoint != nil {
+		files = ReadMigrationFiles(ctx, t.Databases[plan.Alias].Migrations)
+	}
+
+	return func(history planner.History) error {
+		if files.Err != nil {
+			return files.Err
+		}
+		if reason := plan.explainSkippedFile(files.Set.CompareWith(history)); reason != "" {
+			return &ops.Error{Message: reason + " Nothing was run.", Hint: "Request it again to see all files."}
+		}
+		return nil
+	}
 }
 
 // readUpPlan returns a plan without steps for the request of another command.

@@ -88,12 +88,18 @@ func NewDrizzleShop(t testing.TB, databases Databases) Shop {
 func NewMergedShop(t testing.TB, databases Databases) Shop {
 	t.Helper()
 	s := NewShop(t, databases)
+	s.MoveIntoRepository(t)
+	return s
+}
+
+// MoveIntoRepository commits the migrations to the folder db of a new repository.
+func (s *Shop) MoveIntoRepository(t testing.TB) {
+	t.Helper()
 	s.Repository = t.TempDir()
 	testkit.FailOnError(t, os.Rename(s.Dir, filepath.Join(s.Repository, "db")))
 	s.Dir = filepath.Join(s.Repository, "db")
 	s.RunGit(t, "init", "--quiet", "--initial-branch=main")
 	s.Commit(t, "The shop")
-	return s
 }
 
 // NewestBuild returns a production build of the newest commit.

@@ -41,6 +41,9 @@ type Options struct {
 	// ReportBlocker is called with the session that blocks the run whenever that session changes, and with nil when the
 	// run continues. It must return quickly, and may be nil.
 	ReportBlocker func(*Blocker)
+	// CheckHistory gets the history under the locks of a run, before its first step. Its error ends the run. It may be
+	// nil.
+	CheckHistory func(planner.History) error
 
 	// These are for a run that waits for its tables. Each may be zero.
 
@@ -300,6 +303,11 @@ func (r *run) checkStartAndMoveRecordedSteps(ctx context.Context, steps []Prepar
 		return &ops.Error{
 			Message: "The database has changed since this was planned: another migration ran, or was forced. Nothing was run.",
 			Hint:    "Check /db migrate status, then request it again.",
+		}
+	}
+	if r.options.CheckHistory != nil {
+		if err := r.options.CheckHistory(current); err != nil {
+			return err
 		}
 	}
 	return r.moveRecordedStepsToOwnSchema(ctx)

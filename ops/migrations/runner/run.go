@@ -7,6 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/locking"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 )
@@ -34,7 +35,8 @@ type Run struct {
 	Steps    []apply.PreparedStep
 	Progress ops.Progress
 
-	EarlierWait apply.Wait // from AwaitTables
+	EarlierWait  apply.Wait                  // from AwaitTables
+	CheckHistory func(planner.History) error // see apply.Options
 }
 
 // AwaitTables waits until no old transaction holds a table that the steps need. RunSteps does that too, so call it only
@@ -130,6 +132,7 @@ func (s Service) buildRunOptions(run Run) apply.Options {
 	o := s.ConnectionOptions(run.Database, run.Request)
 	o.MonitorURL = s.databases[run.Database].MonitorURL
 	o.EarlierWait = run.EarlierWait
+	o.CheckHistory = run.CheckHistory
 	if s.requests == nil {
 		return o
 	}
