@@ -54,7 +54,7 @@ func (r *run) describeHolder(ctx context.Context, holder lockwait.Holder) *Block
 	defer connect.Close(monitor)
 
 	session := holder.Session
-	switch err := session.ReadDetails(ctx, monitor); {
+	switch err := session.ReadDetails(ctx, connect.Reader{Conn: monitor}); {
 	case err == nil:
 		blocker.Session = session
 	case !errors.Is(err, pgx.ErrNoRows): // without a row, the transaction has just ended

@@ -194,6 +194,13 @@ func (c *Conn) explainConnectError(err error) error {
 func (c *Conn) ExplainReadError(err error) error {
 	pgErr, _ := errors.AsType[*pgconn.PgError](err)
 	database := c.options.printableName()
+	if _, isUnreadable := errors.AsType[pgx.ScanArgError](err); isUnreadable {
+		return &ops.Error{
+			Message: "dbbot could not read the answer of " + database + ".",
+			Hint:    "dbbot's log has the cause.",
+			Cause:   err,
+		}
+	}
 	if pgErr == nil {
 		return &ops.Error{
 			Message: database + " did not answer.", Hint: "Try again in a moment.", Cause: errors.Join(ops.ErrUnavailable, err),
@@ -245,7 +252,8 @@ func (c *Conn) sessionSettings() map[string]string {
 		"statement_timeout":                   milliseconds(statementTimeout),
 		"idle_in_transaction_session_timeout": milliseconds(idleTimeout),
 		"standard_conforming_strings":         "on",
-		"client_connection_check_interval":    "1000", // If dbbot dies, its statement ends within a second.
+		"default_transaction_isolation":       "read committed", // The saving of rows needs it. A file may set another.
+		"client_connection_check_interval":    "1000",           // If dbbot dies, its statement ends within a second.
 	})
 	if c.ownerRole != "" {
 		settings[roleSetting] = c.ownerRole
@@ -343,7 +351,7 @@ var ErrSlowCount = errors.New("the count is too slow")
 // only briefly. RunReadOnly returns an *ops.Error.
 func (c *Conn) RunReadOnly(ctx context.Context, read func(ctx context.Context, tx *pgx.Conn) error) error {
 	defer connect.DiscardTransaction(ctx, c.conn)
-	err := connect.ExecScript(ctx, c.conn, "BEGIN READ ONLY", connect.DiscardPointSQL,
+	err := connect.ExecScript(ctx, c.conn, connect.BeginReadOnlySQL, connect.DiscardPointSQL,
 		connect.TransactionSettingsSQL(c.BriefLockReader().Settings),
 		c.RoleSearchPathSQL(), "SET LOCAL row_security = off", "SET LOCAL statement_timeout = "+milliseconds(rowReadTimeout))
 	if err == nil {

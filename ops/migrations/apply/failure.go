@@ -119,8 +119,10 @@ func (f Failure) describe(err error) string {
 		return where + ": " + err.Error() + "."
 	case f.Code != "":
 		return where + " failed with " + f.Code + "."
+	case connect.IsLostConnection(err):
+		return where + " was interrupted: the connection was lost."
 	}
-	return where + " was interrupted: the connection was lost."
+	return where + " failed. dbbot's log has the cause."
 }
 
 // describeRemains says which changes of the file remain in the database.

@@ -167,9 +167,11 @@ func (r *run) readHolders(ctx context.Context, w *tableWait) ([]lockwait.Holder,
 	case isServerError(err):
 		r.cannotLook = true
 		r.report.Notes = append(r.report.Notes, "dbbot could not look who holds the tables"+formatReason(err)+".")
-	case err != nil:
+	case connect.IsLostConnection(err):
 		return nil, newEndedWaitError("dbbot lost its connection while it waited for the tables. ",
 			r.ExplainReadError(err))
+	case err != nil:
+		return nil, newEndedWaitError("dbbot could not look who holds the tables. ", r.ExplainReadError(err))
 	case len(holders) == 0:
 		r.foundFreeAt = time.Now()
 	}

@@ -67,7 +67,7 @@ type HistoryStatement struct {
 	SQL    string
 	Args   []any
 	Rows   RowCount   // how many rows must be affected; any other number means that somebody has changed the history
-	Result *time.Time // receives the value of the only row; nil if the statement returns none
+	Result *time.Time // receives the only value, which is JSON because a file may have any DateStyle; may be nil
 }
 
 // buildChange returns a single statement that may affect any number of rows.

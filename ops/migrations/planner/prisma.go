@@ -243,7 +243,8 @@ func (prisma) StartCheck(s HistoryStep) HistoryStatement {
 		}
 	}
 	return HistoryStatement{
-		SQL: "SELECT finished_at FROM " + s.Table + ` WHERE migration_name = $1 AND finished_at IS NOT NULL AND rolled_back_at IS NULL
+		SQL: "SELECT pg_catalog.to_json(finished_at) FROM " + s.Table + `
+			WHERE migration_name = $1 AND finished_at IS NOT NULL AND rolled_back_at IS NULL
 			ORDER BY started_at LIMIT 1 FOR UPDATE`,
 		Args: []any{s.Migration.Name}, Result: s.UndoneFinishedAt,
 	}

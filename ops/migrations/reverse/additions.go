@@ -47,7 +47,7 @@ func (r *Reverse) sumAdditions(ctx context.Context, conn *pgx.Conn) {
 	defer connect.DiscardTransaction(ctx, conn)
 
 	c := &counter{tx: conn, reverses: []*Reverse{r}}
-	c.err = connect.ExecScript(ctx, conn, "BEGIN READ ONLY", connect.DiscardPointSQL,
+	c.err = connect.ExecScript(ctx, conn, connect.BeginReadOnlySQL, connect.DiscardPointSQL,
 		connect.TransactionSettingsSQL(textSettings), countTimeoutSQL)
 
 	for i, a := range r.Additions {

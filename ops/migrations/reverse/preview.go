@@ -85,7 +85,7 @@ func previewStatement(
 		"jit":               "off",
 	}
 	err := connect.ExecScript(ctx, conn,
-		"BEGIN READ ONLY", connect.DiscardPointSQL, settingsSQL, connect.TransactionSettingsSQL(limits))
+		connect.BeginReadOnlySQL, connect.DiscardPointSQL, settingsSQL, connect.TransactionSettingsSQL(limits))
 	if err != nil {
 		return nil, err
 	}

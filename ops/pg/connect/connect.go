@@ -62,6 +62,14 @@ func Open(ctx context.Context, o Options) (*pgx.Conn, error) {
 	if err != nil {
 		return nil, o.ExplainError(err)
 	}
+	if o.IsForReader {
+		return conn, nil
+	}
+
+	if err := o.applySettings(ctx, conn, findMissingTimeFormats(conn)); err != nil {
+		Close(conn)
+		return nil, o.ExplainError(err)
+	}
 	return conn, nil
 }
 

@@ -3,6 +3,7 @@ package connect
 import (
 	"cmp"
 	"errors"
+	"net"
 	"slices"
 	"strings"
 
@@ -187,6 +188,15 @@ func IsLoginRefused(err error) bool {
 	return slices.Contains([]string{
 		pgerrcode.InvalidPassword, pgerrcode.InvalidAuthorizationSpecification, pgerrcode.InsufficientPrivilege, errorcause.UnknownRole,
 	}, RefusalCode(err))
+}
+
+// IsLostConnection reports whether a statement has failed because its session has ended or does not answer.
+func IsLostConnection(err error) bool {
+	if refusal, ok := errors.AsType[*pgconn.PgError](err); ok {
+		return refusal.SeverityUnlocalized == "FATAL" || refusal.SeverityUnlocalized == "PANIC"
+	}
+	_, isNetworkError := errors.AsType[net.Error](err)
+	return isNetworkError || errors.Is(err, pgconn.ErrConnClosed) || ops.ConnectionFailureCode(err) != ""
 }
 
 func IsLockTimeout(err error) bool { return SQLState(err) == pgerrcode.LockNotAvailable }

@@ -17,8 +17,10 @@ type Reader struct {
 // SendBatch runs the queries in one transaction. They get their results through their callbacks.
 func (r Reader) SendBatch(ctx context.Context, queries *pgx.Batch) pgx.BatchResults {
 	var batch pgx.Batch
-	if len(r.Settings) > 0 {
-		batch.Queue(TransactionSettingsSQL(r.Settings))
+	for _, settings := range []map[string]string{r.Settings, findMissingTimeFormats(r.Conn)} {
+		if len(settings) > 0 {
+			batch.Queue(TransactionSettingsSQL(settings))
+		}
 	}
 	batch.QueuedQueries = append(batch.QueuedQueries, queries.QueuedQueries...)
 	return r.Conn.SendBatch(ctx, &batch)

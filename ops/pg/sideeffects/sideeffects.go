@@ -47,7 +47,8 @@ func WithCatalogSettings(ctx context.Context, conn *pgx.Conn, read func() error)
 func withSettings(ctx context.Context, conn *pgx.Conn, settings []string, read func() error) error {
 	begin, rollback := "SAVEPOINT side_effects", "ROLLBACK TO side_effects; RELEASE side_effects"
 	if isIdle := conn.PgConn().TxStatus() == 'I'; isIdle {
-		begin, rollback = "BEGIN; "+begin, rollback+"; COMMIT" // like connect.DiscardTransaction
+		begin = connect.BeginSQL + "; " + begin
+		rollback += "; COMMIT" // like connect.DiscardTransaction
 	}
 
 	if err := connect.ExecScript(ctx, conn, append([]string{begin}, settings...)...); err != nil {

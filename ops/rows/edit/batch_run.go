@@ -36,7 +36,7 @@ var ErrTableReplaced = errors.New("the table has been replaced")
 
 // batchSettingsSQL prepares a session. With the short lock timeout, a batch and not the application loses a deadlock.
 var batchSettingsSQL = strings.ReplaceAll(exactTextSQL, "SET LOCAL", "SET") +
-	"; SET lock_timeout = '50ms'; SET statement_timeout = '30s'; SET default_transaction_isolation = 'read committed'"
+	"; SET lock_timeout = '50ms'; SET statement_timeout = '30s'"
 
 // BatchRun is the run of a request that has called StartBatches.
 type BatchRun struct {
@@ -172,7 +172,7 @@ func (b *batchRunner) openSession(ctx context.Context) error {
 
 // reloadPosition follows each failure, because a batch may have been committed without an answer.
 func (b *batchRunner) reloadPosition(ctx context.Context) error {
-	if err := connect.ExecScript(ctx, b.conn, "BEGIN", connect.DiscardPointSQL); err != nil {
+	if err := connect.ExecScript(ctx, b.conn, connect.BeginSQL, connect.DiscardPointSQL); err != nil {
 		return err
 	}
 	stored, _, err := b.readPositions(ctx, b.conn)
@@ -232,7 +232,7 @@ func (b *batchRunner) runBatch(ctx context.Context) error {
 
 	var after Position
 	var batch pgx.Batch
-	batch.Queue("BEGIN")
+	batch.Queue(connect.BeginSQL)
 	batch.Queue(connect.DiscardPointSQL)
 	batch.Queue(fmt.Sprint("SET LOCAL statement_timeout = ", timeout.Milliseconds()))
 	batch.Queue(b.buildBatchSQL(before.LastKey, current.last),
@@ -310,7 +310,8 @@ func (b *batchRunner) classifyError(ctx context.Context, err error) (waitsFor st
 // countMatches counts the rows that match after the run, such as those that the application has written meanwhile.
 func (b *batchRunner) countMatches(ctx context.Context) (rows int64, _ error) {
 	defer connect.DiscardTransaction(ctx, b.conn)
-	err := connect.ExecScript(ctx, b.conn, "BEGIN READ ONLY", connect.DiscardPointSQL, "SET LOCAL lock_timeout = '10s'",
+	err := connect.ExecScript(ctx, b.conn, connect.BeginReadOnlySQL, connect.DiscardPointSQL,
+		"SET LOCAL lock_timeout = '10s'",
 		fmt.Sprint("SET LOCAL statement_timeout = ", maxSmallBatchTime.Milliseconds()))
 	if err != nil {
 		return 0, err

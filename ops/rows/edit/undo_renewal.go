@@ -24,7 +24,7 @@ func RenewUndoReaders(ctx context.Context, conn *pgx.Conn) (renewed int, _ error
 	var failures []error
 	for _, u := range tables {
 		isChanged := false
-		err := pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) (err error) {
+		err := pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{IsoLevel: pgx.ReadCommitted}, func(tx pgx.Tx) (err error) {
 			isChanged, err = u.renewReaders(ctx, tx.Conn())
 			return err
 		})

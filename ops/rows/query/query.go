@@ -239,7 +239,7 @@ func (s *session) runInTransaction(ctx context.Context) (Result, error) {
 // session even if dbbot crashes. On Linux, the server also notices the lost connection during a statement. Some other
 // platforms refuse that setting. The search path is safe for dbbot's own queries, and dbbot.path has the login's path.
 func (s *session) beginSQL() string {
-	return fmt.Sprintf(`BEGIN READ ONLY;
+	return fmt.Sprintf(connect.BeginReadOnlySQL+`;
 		`+connect.DiscardPointSQL+`;
 		SET LOCAL application_name = %s;
 		SET LOCAL statement_timeout = %d;

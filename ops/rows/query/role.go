@@ -52,7 +52,7 @@ func (s *Service) ReadRoleRights(ctx context.Context, database string) (rights R
 
 	var tables []Table
 	defer connect.DiscardTransaction(ctx, conn)
-	err = connect.ExecScript(ctx, conn, "BEGIN READ ONLY", connect.DiscardPointSQL, connect.CatalogSettingsSQL)
+	err = connect.ExecScript(ctx, conn, connect.BeginReadOnlySQL, connect.DiscardPointSQL, connect.CatalogSettingsSQL)
 	if err == nil {
 		err = conn.QueryRow(ctx, roleRightsSQL).Scan(
 			&rights.Role, &rights.IsPrivileged, &rights.CanWrite, &rights.MaxConnections)

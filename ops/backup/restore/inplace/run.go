@@ -190,7 +190,7 @@ func (r *replacementRun) replaceInTransaction(ctx context.Context) error {
 func (r *replacementRun) beginAndLock(ctx context.Context) error {
 	lockSQL := "DO " + ops.QuoteLiteral("BEGIN "+strings.Join(r.buildLockStatements(), " ")+" END")
 	for attempt := 1; ; attempt++ {
-		err := connect.ExecScript(ctx, r.live, "BEGIN ISOLATION LEVEL READ COMMITTED", "SET LOCAL statement_timeout = '2s'",
+		err := connect.ExecScript(ctx, r.live, connect.BeginSQL, "SET LOCAL statement_timeout = '2s'",
 			r.buildSkipTriggersSQL(true), lockSQL, "SET LOCAL statement_timeout = 0")
 		if !isLockFailure(err) || ctx.Err() != nil {
 			return err

@@ -285,7 +285,8 @@ func (r *Reader) tryEach(
 
 	const undoSQL = "ROLLBACK TO dbbot"
 	session := r.conn.BriefLockReader()
-	parts := []func(*pgconn.Pipeline){connect.Queries("BEGIN READ ONLY", connect.TransactionSettingsSQL(session.Settings), "SAVEPOINT dbbot")}
+	settingsSQL := connect.TransactionSettingsSQL(session.Settings)
+	parts := []func(*pgconn.Pipeline){connect.Queries(connect.BeginReadOnlySQL, settingsSQL, "SAVEPOINT dbbot")}
 	for _, sql := range statements {
 		parts = append(parts, func(p *pgconn.Pipeline) {
 			connect.Queries(undoSQL, fmt.Sprintf(remainingTimeSQL, timeout.Milliseconds()))(p)

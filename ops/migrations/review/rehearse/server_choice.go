@@ -35,10 +35,9 @@ const neededLocalesSQL = `SELECT DISTINCT collcollate::text FROM pg_collation c
 		OR c.oid IN (SELECT refobjid FROM pg_depend WHERE refclassid = 'pg_collation'::regclass)
 		OR 'collate' = ANY ($1::text[]) AND lower(split_part(collname, '.', 1)) = ANY ($1::text[]))`
 
-// copiedSettingsSQL selects the settings of a server that change what a statement does.
-const copiedSettingsSQL = `SELECT name, setting FROM pg_settings
-	WHERE name IN ('DateStyle', 'IntervalStyle', 'default_text_search_config', 'default_transaction_isolation',
-		'check_function_bodies')`
+// copiedSettingsSQL selects the settings with which a file begins, and that change what its statements do.
+const copiedSettingsSQL = `SELECT name, reset_val FROM pg_settings
+	WHERE name IN ('DateStyle', 'IntervalStyle', 'default_text_search_config', 'check_function_bodies')`
 
 // ChooseServer returns the server on which a file without special needs would be rehearsed now.
 func (r *Rehearser) ChooseServer(ctx context.Context, o Options) (choice scratchserver.Choice, _ error) {

@@ -23,6 +23,7 @@ func (r *rehearsalRun) sessionSettings() map[string]string {
 		"search_path":                         searchPath,
 		"TimeZone":                            r.real.timeZone,
 		"standard_conforming_strings":         "on",
+		"default_transaction_isolation":       "read committed",
 		"synchronous_commit":                  "off",
 		"lock_timeout":                        milliseconds(lockTimeout),
 		"statement_timeout":                   milliseconds(r.timeout),
