@@ -72,7 +72,7 @@ func (b batchCard) earlierRunSection() *answer.Section {
 	switch {
 	case b.continues():
 		lines = append(lines, answer.Textf("This continues where %s stopped, after %s.", earlier, rows))
-	case earlier != 0 && b.repeatsChange():
+	case earlier != 0 && b.RepeatsChange():
 		severity = ops.Critical
 		lines = append(lines, answer.Textf("%s has already changed %s with this statement. "+
 			"This begins at the first row, and changes them again.", earlier, rows))
@@ -101,9 +101,6 @@ const (
 	startOverWarning = "Rows that still have the first change are changed again, if they match."
 )
 
-// repeatsChange reports whether a row that already has its new value would get another one.
-func (b batchCard) repeatsChange() bool { return b.ReadsOwnValues && !b.ExcludesChangedRow }
-
 // minCriticalRows is the loss from which the linter calls a migration critical.
 const minCriticalRows = 1_000_000
 
@@ -127,7 +124,7 @@ func (b batchCard) lossSection() *answer.Section {
 }
 
 func (b batchCard) concurrentWritesSection() *answer.Section {
-	if !b.repeatsChange() {
+	if !b.RepeatsChange() {
 		return nil
 	}
 	const text = "Its condition does not exclude changed rows. A value that the application writes during the run " +

@@ -157,7 +157,7 @@ func (s *saver) listJoins(t SavedTable) []string {
 		if t.IsCopied() {
 			return "b." + c.Name + " = " + buildTextSQL(c.NameAfter)
 		}
-		return "b." + t.buildKeyName(c) + " = t." + c.NameAfter
+		return c.buildEqualitySQL("b."+t.buildKeyName(c), "t."+c.NameAfter)
 	})
 
 	switch {

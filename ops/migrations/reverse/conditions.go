@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/pg/catalog"
 )
 
 // This file compares saved rows with present ones, for the statements of an undo and for its preview.
@@ -64,7 +65,7 @@ func (s SavedTable) buildKeyMatchSQL(alias string, name naming) string {
 		return "ROW(" + present + ")::text = ROW(" + saved + ")::text"
 	}
 	return joinMapped(s.listKey(), " AND ", func(c SavedColumn) string {
-		return alias + "." + name(c) + " = " + c.buildValueSQL("key")
+		return c.buildEqualitySQL(alias+"."+name(c), c.buildValueSQL("key"))
 	})
 }
 
@@ -73,7 +74,7 @@ func (s SavedTable) buildIsTakenSQL(
 	key UniqueKey, table string, name naming, wanted func(SavedColumn) string, transactions []string,
 ) string {
 	sameSQL := joinMapped(ops.Map(key.Columns, s.findColumn), " AND ", func(c SavedColumn) string {
-		return "o." + name(c) + " = " + wanted(c)
+		return c.buildEqualitySQL("o."+name(c), wanted(c))
 	})
 	return fmt.Sprintf("EXISTS (SELECT FROM ONLY %s o WHERE %s AND %s AND NOT (%s))",
 		table, sameSQL, buildIsLaterSQL("o", transactions), s.buildKeyMatchSQL("o", name))
@@ -86,6 +87,16 @@ func buildIsLaterSQL(alias string, transactions []string) string {
 // buildIsOrphanSQL returns a condition: the wanted values refer to a row that does not exist.
 func (s SavedTable) buildIsOrphanSQL(key ForeignKey, wanted func(SavedColumn) string) string {
 	values := ops.Map(ops.Map(key.Columns, s.findColumn), wanted)
-	return fmt.Sprintf("(%s) IS NOT NULL AND NOT EXISTS (SELECT FROM %s p WHERE (p.%s) = (%[1]s))",
-		strings.Join(values, ", "), key.ReferencedTable, strings.Join(key.ReferencedColumns, ", p."))
+	return fmt.Sprintf("(%s) IS NOT NULL AND NOT EXISTS (SELECT FROM %s p WHERE %s)",
+		strings.Join(values, ", "), key.ReferencedTable, key.buildReferenceSQL(values, "p"))
+}
+
+// buildReferenceSQL returns a condition: the values, one for each of Columns, refer to a row.
+func (f ForeignKey) buildReferenceSQL(values []string, referencedAlias string) string {
+	var matches []string
+	for i, column := range f.ReferencedColumns {
+		equals := catalog.QualifyOperator(f.OperatorSchemas[f.Columns[i]], "=")
+		matches = append(matches, values[i]+" "+equals+" "+referencedAlias+"."+column)
+	}
+	return strings.Join(matches, " AND ")
 }

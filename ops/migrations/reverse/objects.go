@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/pg/catalog"
 	"github.com/dbbot/dbbot/ops/pg/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/pg/connect"
 	"github.com/dbbot/dbbot/ops/pg/toolhistory"
@@ -89,6 +90,8 @@ type objectFacts struct {
 	IsGenerated bool // for a sequence: it belongs to an identity
 	IsRequired  bool // for a constraint: it is the NOT NULL of a column
 	DefaultSQL  string
+
+	OperatorSchema string // of a column; see catalog.OperatorSchemaSQL
 
 	TableOID, ReferencedOID    uint32 // of a constraint, an index or a trigger
 	Numbers, ReferencedNumbers []int
@@ -174,6 +177,7 @@ func queueObjects(batch *pgx.Batch, history toolhistory.TableName, columns, isRe
 		"{provider roles}", ownership.ProviderRolesSQL,
 		"{schemas}", ownership.SchemasSQL,
 		"{is read}", isReadSQL,
+		"{operator schema}", catalog.OperatorSchemaSQL("atttypid"),
 	).Replace(objectsTemplateSQL)
 
 	reading := Reading{}

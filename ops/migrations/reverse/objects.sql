@@ -28,7 +28,7 @@ WITH /* dbbot */ members AS MATERIALIZED (
     r.name AS table_name, r.key AS parent, 'COLUMN ' || r.name || '.' || quote_ident(attname) AS key,
     format('ALTER TABLE %s ALTER COLUMN %I ', r.name, attname) AS alter_sql,
     format_type(atttypid, atttypmod) AS type, CASE typcategory WHEN 'A' THEN typelem ELSE atttypid END AS element,
-    typcategory = 'A' AS is_array, d.oid AS default_oid,
+    typcategory = 'A' AS is_array, d.oid AS default_oid, {operator schema} AS operator_schema,
     CASE attgenerated WHEN '' THEN pg_get_expr(adbin, adrelid) END AS default_sql,
     concat(quote_ident(attname), ' ', format_type(atttypid, atttypmod),
       ' COLLATE ' || nullif(attcollation, typcollation)::regcollation,
@@ -86,7 +86,8 @@ AS MATERIALIZED (
     CASE WHEN is_own THEN format('ALTER TABLE %s ADD COLUMN %s', table_name, declaration) ELSE '' END,
     CASE WHEN is_own THEN format('ALTER TABLE %s DROP COLUMN %I', table_name, attname) ELSE '' END,
     json_build_object('Table', table_name, 'Type', type, 'ElementOID', element::bigint, 'IsArray', is_array,
-      'IsGenerated', attgenerated <> '', 'IsRequired', attnotnull, 'DefaultSQL', default_sql)
+      'IsGenerated', attgenerated <> '', 'IsRequired', attnotnull, 'DefaultSQL', default_sql,
+      'OperatorSchema', operator_schema)
   FROM columns, LATERAL (SELECT attislocal AND relkind IN ('r', 'p') AS is_own) origin
 
   UNION ALL SELECT 'pg_class'::regclass, oid, 0, 'view', key, '', quote_ident(relname), NULL, relowner, relacl, NULL,

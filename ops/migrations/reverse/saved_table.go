@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/pg/catalog"
 	"github.com/dbbot/dbbot/ops/pg/effects"
 )
 
@@ -42,6 +43,13 @@ type SavedColumn struct {
 	HasDefault bool
 	IsRequired bool
 	IsSkipped  bool // no statement changes it
+
+	OperatorSchema string `json:",omitempty"` // see catalog.OperatorSchemaSQL
+}
+
+// buildEqualitySQL compares two values of the column, whatever the search path is.
+func (s SavedColumn) buildEqualitySQL(a, b string) string {
+	return a + " " + catalog.QualifyOperator(s.OperatorSchema, "=") + " " + b
 }
 
 // UniqueKey is a unique index on plain columns.
@@ -64,6 +72,8 @@ type ForeignKey struct {
 	Columns, ReferencedColumns []string
 	OnDelete                   string // pg_constraint.confdeltype
 	Rule
+
+	OperatorSchemas map[string]string `json:",omitempty"` // by the names in Columns, if an extension compares both ends
 }
 
 // SavedSequence is a sequence that the file drops.
@@ -147,6 +157,8 @@ func (r *Reverse) addTable(file fileWrites, table *object, isWritten bool, metho
 			IsKey:      slices.Contains(key.columns, c.Name),
 			HasDefault: c.Facts.DefaultSQL != "",
 			IsRequired: c.Facts.IsRequired,
+
+			OperatorSchema: c.Facts.OperatorSchema,
 		}
 		if after := later[c.ID]; after != nil {
 			column.NameAfter = after.Name
@@ -212,16 +224,17 @@ func chooseKey(reading Reading, table *object, later map[string]*object) (key un
 }
 
 func listForeignKeys(before Reading, table *object) []ForeignKey {
-	findColumns := func(oid uint32, numbers []int) (tableName string, names []string) {
+	findColumns := func(oid uint32, numbers []int) (tableName string, names, operatorSchemas []string) {
 		columns := listColumns(before, oid)
 		for _, number := range numbers {
 			column, _ := ops.Find(columns, func(c *object) bool { return c.Number == number })
 			if column != nil { // nil for the table of an extension
 				tableName = column.Facts.Table
 				names = append(names, column.Name)
+				operatorSchemas = append(operatorSchemas, column.Facts.OperatorSchema)
 			}
 		}
-		return tableName, names
+		return tableName, names, operatorSchemas
 	}
 
 	constraints := before.list(func(o *object) bool {
@@ -229,8 +242,17 @@ func listForeignKeys(before Reading, table *object) []ForeignKey {
 	})
 	return ops.Map(constraints, func(o *object) ForeignKey {
 		key := ForeignKey{OnDelete: o.Facts.OnDelete, Rule: Rule{ObjectKey: o.Key}}
-		key.Table, key.Columns = findColumns(o.Facts.TableOID, o.Facts.Numbers)
-		key.ReferencedTable, key.ReferencedColumns = findColumns(o.Facts.ReferencedOID, o.Facts.ReferencedNumbers)
+		var own, referenced []string
+		key.Table, key.Columns, own = findColumns(o.Facts.TableOID, o.Facts.Numbers)
+		key.ReferencedTable, key.ReferencedColumns, referenced = findColumns(
+			o.Facts.ReferencedOID, o.Facts.ReferencedNumbers)
+
+		key.OperatorSchemas = map[string]string{}
+		for i := range min(len(own), len(referenced)) {
+			if own[i] != "" && own[i] == referenced[i] {
+				key.OperatorSchemas[key.Columns[i]] = own[i]
+			}
+		}
 		return key
 	})
 }

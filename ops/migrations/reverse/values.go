@@ -190,11 +190,8 @@ func buildLoopSQL(deleteSQL string) string {
 }
 
 func (f ForeignKey) buildMatchSQL(alias, referencedAlias string) string {
-	var matches []string
-	for i, column := range f.Columns {
-		matches = append(matches, alias+"."+column+" = "+referencedAlias+"."+f.ReferencedColumns[i])
-	}
-	return strings.Join(matches, " AND ")
+	values := ops.Map(f.Columns, func(column string) string { return alias + "." + column })
+	return f.buildReferenceSQL(values, referencedAlias)
 }
 
 // buildInsertSQL omits a row whose key is in use again.

@@ -33,7 +33,7 @@ func (s Statement) checkIndependentRows(
 		return b, err
 	}
 	locks, _ := c.conn.Query(ctx, readTablesSQL) // CollectRows has its error
-	read, err := pgx.CollectRows(locks, pgx.RowTo[uint32])
+	readByStatement, err := pgx.CollectRows(locks, pgx.RowTo[uint32])
 	if err != nil {
 		return b, err
 	}
@@ -61,7 +61,7 @@ func (s Statement) checkIndependentRows(
 		return b, dependentBatchesError(reason, "")
 	}
 
-	read = append(read, readByCode...)
+	read := slices.Concat(readByStatement, readByCode)
 	written := ops.Map(events, func(e tableEvent) *table { return e.table })
 	for _, t := range slices.AppendSeq(written, maps.Keys(search.written)) {
 		if ops.ContainsAny(read, t.Parts) {
@@ -69,7 +69,10 @@ func (s Statement) checkIndependentRows(
 			return b, dependentBatchesError(reason, "Store what it needs in a table of its own, and join that table.")
 		}
 	}
-	return b, b.checkKeyStaysInBatches()
+	if err := b.checkKeyStaysInBatches(ctx, c.conn, events[0]); err != nil {
+		return b, err
+	}
+	return b, b.addUsedColumns(ctx, c.conn, events, readByStatement, p)
 }
 
 func dependentBatchesError(reason, hint string) error {
@@ -78,16 +81,6 @@ func dependentBatchesError(reason, hint string) error {
 		Message: message + reason,
 		Hint:    strings.TrimSpace(hint + " Up to 100,000 rows, or in a migration, it runs as one statement."),
 	}
-}
-
-func (b batchedStatement) checkKeyStaysInBatches() error {
-	for _, name := range b.table.KeyColumns {
-		followsOtherColumns := b.setColumns != nil && b.table.findColumn(name).IsGenerated
-		if slices.Contains(b.setColumns, name) || followsOtherColumns {
-			return dependentBatchesError("It may change the key column "+ops.PrintableName(name)+".", "")
-		}
-	}
-	return nil
 }
 
 // findWayBack says how a trigger, a rule or a foreign key leads back to the statement's table. It may return "".

@@ -27,11 +27,15 @@ type BatchPreview struct {
 	DeletedTables []string // that lose rows: the statement's own, and then those of cascades
 	ClearedTables []string // in which foreign keys change references
 
+	Columns     ops.ColumnSet // that it reads or writes
+	TableFamily []string      // its table with the partitions and parents, without schemas and quotes
+
 	ReadsTime          bool // now() differs in each batch
 	ReadsOtherRows     bool // in each batch again
 	ReadsOwnValues     bool // SET reads a column that it assigns
 	ExcludesChangedRow bool // a changed row no longer matches
 
+	Digest        string // identifies the statement
 	Position      Position
 	OtherRequests []int64 // that have left other statements on this table unfinished
 	IsReplaced    bool    // the table has been replaced or rewritten since Position was stored
@@ -72,12 +76,19 @@ func (s Statement) PreviewBatches(ctx context.Context, tx *pgx.Conn) (p BatchPre
 	p.ReadsOtherRows = b.readsOtherRows()
 	p.ReadsOwnValues = slices.ContainsFunc(b.assignments, b.readsAssignedColumn)
 	p.ExcludesChangedRow, err = b.excludesChangedRows(ctx, tx, sampleSQL)
+	if err == nil && p.RepeatsChange() {
+		err = b.checkApplicationKeepsKey(ctx, tx)
+	}
 	return p, err
 }
+
+// RepeatsChange reports whether a row that already has its new value would get another one.
+func (b BatchPreview) RepeatsChange() bool { return b.ReadsOwnValues && !b.ExcludesChangedRow }
 
 func (b batchedStatement) previewPosition(ctx context.Context, tx *pgx.Conn, mayShowKeys bool, p *BatchPreview) error {
 	own, others, err := b.readPositions(ctx, tx)
 	p.Position = own
+	p.Digest = b.digest
 	p.OtherRequests = ops.Map(ops.Filter(others, Position.IsUnfinished), func(o Position) int64 { return o.Request })
 	if err != nil || !own.IsUnfinished() {
 		return err

@@ -290,6 +290,9 @@ func (b *batchRunner) classifyError(ctx context.Context, err error) (waitsFor st
 		return "the database, which does not answer", nil
 	case isExplained:
 		return "", err
+	case isKeyMoved(err):
+		const message = "A trigger gives rows another key, so they would be changed twice. That batch was rolled back."
+		return "", &ops.Error{Message: message, Hint: "Let the trigger keep the key before you resume.", Cause: err}
 	case errors.Is(err, pgx.ErrNoRows): // reloadPosition finds out what has changed
 		return "another run of this statement", nil
 	case code == pgerrcode.QueryCanceled:

@@ -1,9 +1,11 @@
 package edit
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
+	"github.com/jackc/pgx/v5/pgconn"
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
@@ -45,12 +47,18 @@ func (b batchedStatement) compareKeySQL(columns []string, operator string, key r
 	if key == nil || len(columns) == 0 {
 		return "true"
 	}
+	return b.compareWithKey(columns, key).buildSQL(operator)
+}
 
-	names := joinWithCommas(columns, func(name string) string { return b.aliasSQL() + "." + connect.QuoteIdent(name) })
-	values := joinWithCommas(columns, func(name string) string {
-		return ops.QuoteLiteral(*key[name]) + "::" + b.table.findColumn(name).Type
-	})
-	return fmt.Sprintf("(%s) %s (%s)", names, operator, values)
+func (b batchedStatement) compareWithKey(columns []string, key rowValues) rowComparison {
+	return rowComparison{
+		table:     b.table,
+		columns:   columns,
+		columnSQL: func(name string) string { return b.aliasSQL() + "." + connect.QuoteIdent(name) },
+		valueSQL: func(name string) string {
+			return ops.QuoteLiteral(*key[name]) + "::" + b.table.findColumn(name).Type
+		},
+	}
 }
 
 // rangeSQL returns the condition of the keys above after, up to last. PostgreSQL estimates and ends a comparison of
@@ -74,31 +82,49 @@ func (b batchedStatement) rangeSQL(after, last rowValues) string {
 
 // rangeEndSQL returns a query for the key that ends the next range of this size. It has no row for the last range.
 func (b batchedStatement) rangeEndSQL(after, end rowValues, size int64) string {
-	const endSQL = `SELECT %[1]s
-		FROM (SELECT %[2]s FROM %[3]s %[4]s WHERE %[5]s ORDER BY %[2]s OFFSET %[6]d LIMIT 1) %[4]s
-		WHERE %[7]s`
 	key := b.table.KeyColumns
-	return connect.MarkOwnQuery(fmt.Sprintf(endSQL,
-		b.table.objectSQL(relationAlias(b.relation), key), joinWithCommas(key, connect.QuoteIdent), b.table.Name,
-		b.aliasSQL(), b.compareKeySQL(key, ">", after), size-1, b.compareKeySQL(key, "<", end)))
+	keySQL := joinWithCommas(key, connect.QuoteIdent)
+	conditions := []string{"true"}
+	if after != nil {
+		conditions = b.compareWithKey(key, after).listBranches(">")
+	}
+	searches := ops.Map(conditions, func(condition string) string {
+		const searchSQL = "(SELECT %[1]s FROM %[2]s WHERE %[3]s ORDER BY %[1]s LIMIT %[4]d)"
+		return fmt.Sprintf(searchSQL, keySQL, b.sourceSQL(), condition, size)
+	})
+
+	const endSQL = `SELECT %[1]s
+		FROM (SELECT * FROM (%[3]s) found ORDER BY %[2]s OFFSET %[5]d LIMIT 1) %[4]s
+		WHERE %[6]s`
+	return connect.MarkOwnQuery(fmt.Sprintf(endSQL, b.table.objectSQL(relationAlias(b.relation), key), keySQL,
+		strings.Join(searches, " UNION ALL "), b.aliasSQL(), size-1, b.compareKeySQL(key, "<", end)))
 }
 
 // batchSQL changes a range and stores the position. It does neither, and has no row, if the position or the table is
 // not as expected. It takes the digest, the request, the number of batches, the definition and the last key.
+// If a row gets a key that a later batch would meet, it fails, because the column batches may not be NULL.
 const batchSQL = `WITH /* dbbot */ dbbot_position AS (
 	SELECT FROM %[1]s p, %[2]s
 	WHERE digest = $1 AND request = $2 AND batches = $3 AND table_marks <@ live.marks AND live.definition = $4
 	FOR UPDATE OF p),
 dbbot_changed AS (
-%[3]s WHERE %[4]s AND %[5]s AND EXISTS (TABLE dbbot_position) RETURNING 1)
+%[3]s WHERE %[4]s AND %[5]s AND EXISTS (TABLE dbbot_position) RETURNING %[6]s AS is_ahead)
 UPDATE %[1]s p
-SET batches = batches + 1, changed_rows = changed_rows + (SELECT pg_catalog.count(*) FROM dbbot_changed), last_key = $5
+SET batches = CASE WHEN NOT EXISTS (SELECT FROM dbbot_changed WHERE is_ahead) THEN batches + 1 END,
+	changed_rows = changed_rows + (SELECT pg_catalog.count(*) FROM dbbot_changed), last_key = $5
 WHERE digest = $1 AND EXISTS (TABLE dbbot_position)
 RETURNING pg_catalog.to_jsonb(p)`
 
 func (b batchedStatement) buildBatchSQL(after, last rowValues) string {
 	head, condition := b.splitText()
-	return fmt.Sprintf(batchSQL, b.positions, b.tableStateSQL(), head, condition, b.rangeSQL(after, last))
+	isAheadSQL := b.compareKeySQL(b.table.KeyColumns, ">", last)
+	return fmt.Sprintf(batchSQL, b.positions, b.tableStateSQL(), head, condition, b.rangeSQL(after, last), isAheadSQL)
+}
+
+// isKeyMoved reports whether batchSQL has failed because of a row's new key.
+func isKeyMoved(err error) bool {
+	refusal, isRefusal := errors.AsType[*pgconn.PgError](err)
+	return isRefusal && refusal.SchemaName == undoSchema && refusal.ColumnName == "batches"
 }
 
 // countMatchesSQL returns a query for the number of rows that the statement would change. sourceSQL is a FROM item with

@@ -98,12 +98,12 @@ func (o *ownedDatabase) expectText(sql, want string) {
 func TestResumedBatchesLeaveSameRowsAsOneStatement(t *testing.T) {
 	t.Parallel()
 	for _, key := range []string{
-		"PRIMARY KEY (id)", "PRIMARY KEY (u)", `PRIMARY KEY (size, "Name")`, "PRIMARY KEY (size, found, at)",
+		"PRIMARY KEY (id)", "PRIMARY KEY (u)", `PRIMARY KEY (size, "Name")`, "PRIMARY KEY (size, found, span)",
 		`UNIQUE ("Name"), ALTER "Name" SET NOT NULL`,
 	} {
 		d := newOwnedDatabase(t, `CREATE TABLE "My Order" AS
 			SELECT n * 977 - 5000 AS id, md5(n::text)::uuid AS u, n % 3 AS size, n % 7 AS found, 1 AS total,
-				NULL AS note, 'it''s \' || n AS "Name", timestamptz '2026-01-01' + n * interval '1.000001 s' AS at
+				NULL AS note, 'it''s \' || n AS "Name", n * interval '1.000001 s' AS span
 			FROM generate_series(1, 600) n`,
 			`CREATE TABLE expected AS TABLE "My Order"`, `ALTER TABLE "My Order" ADD `+key)
 

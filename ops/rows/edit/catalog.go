@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
+	pgcatalog "github.com/dbbot/dbbot/ops/pg/catalog"
 	"github.com/dbbot/dbbot/ops/pg/connect"
 )
 
@@ -19,7 +21,9 @@ var describeTableSQL string
 
 // describeTablesSQL selects the definitions of the tables whose OIDs are in $1.
 var describeTablesSQL = `SELECT described.*
-	FROM pg_catalog.unnest($1::bigint[]::oid[]) wanted (oid), LATERAL (` + describeTableSQL + ` OFFSET 0) described`
+	FROM pg_catalog.unnest($1::bigint[]::oid[]) wanted (oid), LATERAL (` +
+	strings.ReplaceAll(describeTableSQL, "{operator schema}", pgcatalog.OperatorSchemaSQL("a.atttypid")) +
+	` OFFSET 0) described`
 
 // catalog reads the definition of each table once.
 type catalog struct {
@@ -61,19 +65,31 @@ func (c *catalog) readTables(ctx context.Context, oids []int64) ([]*table, error
 	return tables, nil
 }
 
+// These surround describeTablesSQL, which takes longer to compile than to run. A migration keeps its own setting.
+const (
+	suspendJITSQL = `SELECT pg_catalog.set_config('dbbot.jit', pg_catalog.current_setting('jit'), true),
+		pg_catalog.set_config('jit', 'off', true)`
+	resumeJITSQL = "SELECT pg_catalog.set_config('jit', pg_catalog.current_setting('dbbot.jit'), true)"
+)
+
 func (c *catalog) addTables(ctx context.Context, oids []int64) error {
-	var description []byte
-	rows, _ := c.conn.Query(ctx, describeTablesSQL, oids) // ForEachRow has its error
-	_, err := pgx.ForEachRow(rows, []any{&description}, func() error {
+	var descriptions [][]byte
+	var batch pgx.Batch
+	batch.Queue(connect.MarkOwnQuery(suspendJITSQL))
+	batch.Queue(describeTablesSQL, oids).Query(connect.CollectInto(&descriptions, pgx.RowTo[[]byte]))
+	batch.Queue(connect.MarkOwnQuery(resumeJITSQL))
+	if err := c.conn.SendBatch(ctx, &batch).Close(); err != nil {
+		return err
+	}
+
+	for _, description := range descriptions {
 		described := &table{}
 		if err := json.Unmarshal(description, described); err != nil {
 			return fmt.Errorf("decode the definition of a table: %w", err)
 		}
-
 		c.tables[described.OID] = described
-		return nil
-	})
-	return err
+	}
+	return nil
 }
 
 func (c *catalog) readTable(ctx context.Context, oid int64) (*table, error) {

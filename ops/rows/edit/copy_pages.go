@@ -82,10 +82,12 @@ func (c *comparison) readPageKeys(ctx context.Context, conn *pgx.Conn, t *table,
 	keyColumns := joinWithCommas(t.KeyColumns, connect.QuoteIdent)
 	var args []any
 	if afterKey != "" {
-		lastValues := joinWithCommas(t.KeyColumns, func(name string) string {
+		key := rowComparison{table: t, columns: t.KeyColumns, columnSQL: connect.QuoteIdent}
+		key.valueSQL = func(name string) string {
 			return "(SELECT " + t.storedValueSQL("key", name) + " FROM " + givenKeysSQL + ")"
-		})
-		conditionSQL, args = fmt.Sprintf("(%s) AND (%s) > (%s)", conditionSQL, keyColumns, lastValues), []any{[]string{afterKey}}
+		}
+		conditionSQL = "(" + conditionSQL + ") AND " + key.buildSQL(">")
+		args = []any{[]string{afterKey}}
 	}
 
 	const keysSQL = "SELECT %s::text FROM (SELECT %s FROM %s WHERE %s ORDER BY %[2]s LIMIT %[5]d) t ORDER BY %s"

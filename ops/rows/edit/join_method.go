@@ -48,6 +48,11 @@ func (t *table) buildMayExistSQL(ctx context.Context, conn *pgx.Conn) (string, e
 		return "true", err
 	}
 
+	isOfExtension := func(name string) bool { return t.findColumn(name).OperatorSchema != "" }
+	if slices.ContainsFunc(t.KeyColumns, isOfExtension) { // IN has no operator of its own
+		return "true", nil
+	}
+
 	wanted := joinWithCommas(t.KeyColumns, func(name string) string { return t.storedValueSQL("key", name) })
 	return fmt.Sprintf("(%s) IN (SELECT %s FROM %s t)", wanted, joinWithCommas(t.KeyColumns, rowColumnSQL), t.Name), nil
 }

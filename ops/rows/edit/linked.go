@@ -35,7 +35,8 @@ func (l link) buildQuery(fromSQL, selectedSQL, lockSQL string) (string, joinMeth
 	var values, comparisons []string
 	for i, name := range l.fromColumns {
 		values = append(values, fmt.Sprintf("%s AS value_%d", rowColumnSQL(name), i))
-		comparisons = append(comparisons, fmt.Sprintf("%s = origin.value_%d", rowColumnSQL(l.toColumns[i]), i))
+		equals := qualifyEquality(l.from.findColumn(name), l.to.findColumn(l.toColumns[i]))
+		comparisons = append(comparisons, fmt.Sprintf("%s %s origin.value_%d", rowColumnSQL(l.toColumns[i]), equals, i))
 	}
 	originSQL := fmt.Sprintf("(SELECT %s FROM %s OFFSET 0) origin", strings.Join(values, ", "), fromSQL)
 	isLinkedSQL := strings.Join(comparisons, " AND ")
@@ -47,6 +48,14 @@ func (l link) buildQuery(fromSQL, selectedSQL, lockSQL string) (string, joinMeth
 
 	const scanSQL = "SELECT * FROM (SELECT %s FROM %s t WHERE EXISTS (SELECT FROM %s WHERE %s) %s) linked"
 	return fmt.Sprintf(scanSQL, selectedSQL, l.to.Name, originSQL, isLinkedSQL, lockSQL), byOneScan
+}
+
+// qualifyEquality returns the operator for the two ends of a foreign key.
+func qualifyEquality(a, b *column) string {
+	if a == nil || b == nil || a.OperatorSchema != b.OperatorSchema {
+		return "="
+	}
+	return a.qualifyOperator("=")
 }
 
 // addAddresses adds the linked rows to a set. args are the parameters of fromSQL.

@@ -153,7 +153,7 @@ func (t *table) storedValueSQL(field, name string) string {
 // hasKeySQL returns a condition: t has the key of k. PostgreSQL can use the key's index for it.
 func (t *table) hasKeySQL() string {
 	return strings.Join(ops.Map(t.KeyColumns, func(name string) string {
-		return rowColumnSQL(name) + " = " + t.storedValueSQL("key", name)
+		return rowColumnSQL(name) + " " + t.findColumn(name).qualifyOperator("=") + " " + t.storedValueSQL("key", name)
 	}), " AND ")
 }
 

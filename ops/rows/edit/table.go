@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/dbbot/dbbot/ops"
+	pgcatalog "github.com/dbbot/dbbot/ops/pg/catalog"
 )
 
 // table has what dbbot needs to find the rows of a table again and to write them.
@@ -52,6 +53,8 @@ type column struct {
 	IsGenerated      bool   // its value follows from other columns
 	IsAlwaysIdentity bool   // only an INSERT can set it
 	IgnoresCase      bool   // when PostgreSQL compares its values
+	OperatorSchema   string // empty unless an extension compares its values
+	IsTime           bool   // or a date
 
 	Number     int
 	IsNotNull  bool
@@ -61,6 +64,11 @@ type column struct {
 	convertTo  string // the type of the live column, if a copy has another one
 	isNarrowed bool   // that type cannot hold all values of the copy
 	storedName string // the name in a copy, if Name is that of the renamed live column
+}
+
+// qualifyOperator returns an operator that compares the column's values, whatever the search path is.
+func (c *column) qualifyOperator(operator string) string {
+	return pgcatalog.QualifyOperator(c.OperatorSchema, operator)
 }
 
 // isRequired reports whether an INSERT must have a value for the column.

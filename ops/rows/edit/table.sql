@@ -47,6 +47,7 @@ SELECT json_build_object(
     'Columns', (SELECT json_agg(json_build_object('Name', a.attname, 'IsAlwaysIdentity', a.attidentity = 'a', 'IsGenerated', a.attgenerated <> '',
             'IgnoresCase', t.typname = 'citext' OR t.typbasetype::regtype::text ~ '(^|[.])citext$'
                 OR a.attcollation IN (SELECT oid FROM pg_catalog.pg_collation WHERE NOT collisdeterministic),
+            'OperatorSchema', {operator schema}, 'IsTime', t.typcategory = 'D',
             'Number', a.attnum, 'IsNotNull', a.attnotnull OR t.typnotnull,
             'HasDefault', a.atthasdef OR a.attidentity <> '' OR t.typdefault IS NOT NULL,
             'EnumLabels', (SELECT json_agg(enumlabel) FROM pg_catalog.pg_enum WHERE enumtypid IN (t.oid, t.typelem)),
@@ -75,7 +76,9 @@ SELECT json_build_object(
                         FROM pg_catalog.pg_collation WHERE oid = i.indcollation[place - 1])),
                     'OperatorSQL', coalesce((SELECT format('OPERATOR(%s.%s)', oprnamespace::regnamespace, oprname)
                         FROM pg_catalog.pg_constraint x JOIN pg_catalog.pg_operator o ON o.oid = x.conexclop[place]
-                        WHERE x.conrelid = c.oid AND x.conindid = i.indexrelid), '=')) ORDER BY place)
+                        WHERE x.conrelid = c.oid AND x.conindid = i.indexrelid),
+                        (SELECT 'OPERATOR(' || {operator schema} || '.=)' FROM pg_catalog.pg_attribute a
+                        WHERE a.attrelid = i.indexrelid AND a.attnum = place), '=')) ORDER BY place)
                 FROM generate_series(1, i.indnkeyatts) place)) ORDER BY i.indexrelid)
         FROM indexes i WHERE i.indexrelid NOT IN (SELECT indexrelid FROM key)),
     'Triggers', (SELECT json_agg(t ORDER BY "Name") FROM (

@@ -181,7 +181,8 @@ func (t *tablePlan) listIndexesWithRows(ctx context.Context, live *pgx.Conn) ([]
 
 	key := uniqueIndex{Columns: t.table.KeyColumns, PredicateSQL: "true"}
 	for _, name := range key.Columns {
-		key.Parts = append(key.Parts, indexPart{ValueSQL: connect.QuoteIdent(name), OperatorSQL: "="})
+		equals := t.table.findColumn(name).qualifyOperator("=")
+		key.Parts = append(key.Parts, indexPart{ValueSQL: connect.QuoteIdent(name), OperatorSQL: equals})
 	}
 	return append([]uniqueIndex{key}, t.table.UniqueIndexes...), nil
 }
@@ -349,7 +350,8 @@ func (p parentCheck) missingParentsSQL() string {
 	for i, name := range p.foreignKey.Columns {
 		value := "given." + connect.QuoteIdent(name)
 		parentColumn := p.parent.findColumn(p.foreignKey.ParentColumns[i])
-		comparisons = append(comparisons, rowColumnSQL(parentColumn.Name)+" = "+value)
+		equals := qualifyEquality(parentColumn, p.child.table.findColumn(name))
+		comparisons = append(comparisons, rowColumnSQL(parentColumn.Name)+" "+equals+" "+value)
 		texts = append(texts, value+"::"+parentColumn.Type+"::text")
 	}
 
