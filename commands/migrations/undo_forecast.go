@@ -77,11 +77,25 @@ func (m migrationPreview) describeUndo() string {
 	reverses := m.Rehearsal.Reverses.Reverses
 	switch {
 	case slices.ContainsFunc(reverses, func(r *reverse.Reverse) bool { return r.MayExceedRows }):
-		return "Can be undone for a week, with the old values of up to " + reverse.FormatRowLimit() + " a statement."
+		return m.addCrashCaveat(
+			"Can be undone for a week, with the old values of up to " + reverse.FormatRowLimit() + " a statement.")
 	case slices.ContainsFunc(reverses, func(r *reverse.Reverse) bool { return len(r.Tables) > 0 }):
-		return "Can be undone for a week, with the old values."
+		return m.addCrashCaveat("Can be undone for a week, with the old values.")
 	}
 	return "Can be undone for a week."
+}
+
+func (m migrationPreview) addCrashCaveat(promise string) string {
+	return answer.JoinNonEmpty(" ", promise, DescribeLossInCrash(m.server, "the Undo"))
+}
+
+// DescribeLossInCrash says what dbbot's unlogged tables mean for a plan. It returns "" if they are logged.
+func DescribeLossInCrash(server apply.Server, lost string) string {
+	if server.Publication == "" {
+		return ""
+	}
+	return "A crash or failover of the database loses " + lost + ", because dbbot keeps it out of the publication “" +
+		answer.ShortName(server.Publication) + "”."
 }
 
 // nameBackupAsWayBack begins a sentence about values that the files destroy.

@@ -22,6 +22,9 @@ type batchCard struct {
 	edit.BatchPreview
 	review migrations.StatementReview
 
+	// Since the unfinished run began, these have returned rows of its table, or changed its columns.
+	returnedBy, changedBy []approval.RequestID
+
 	destroysValues bool
 	takesBackup    bool
 	firstBackup    answer.Text // nil unless it also serves this request
@@ -69,6 +72,9 @@ func (b batchCard) earlierRunSection() *answer.Section {
 	severity := ops.NoSeverity
 	earlier := approval.RequestID(b.Position.Request)
 	rows := answer.FormatGroupedCount(b.Position.ChangedRows, "row")
+	if b.Position.IsLost && !b.Position.IsFinished {
+		rows = "an unknown number of rows"
+	}
 	switch {
 	case b.continues():
 		lines = append(lines, answer.Textf("This continues where %s stopped, after %s.", earlier, rows))
@@ -189,7 +195,15 @@ func (b batchCard) describeRun() []answer.Text {
 	return answer.NonEmptyLines(lines...)
 }
 
-// askWhereToBegin is for a table that has been replaced. Only people know whether its rows have the change.
+func nameRequests(ids []approval.RequestID) string {
+	return answer.JoinNames(ops.Map(ids, approval.RequestID.String))
+}
+
+func (b batchCard) describeReturnedRows() string {
+	return nameRequests(b.returnedBy) + " returned rows of " + formatTableName(b.Table) + " since."
+}
+
+// askWhereToBegin is for a position that may be wrong. Only people know whether the rows have the change.
 func (b batchCard) askWhereToBegin() error {
 	stop := fmt.Sprintf("%s stopped after %s", approval.RequestID(b.Position.Request),
 		answer.FormatGroupedCount(b.Position.ChangedRows, "row"))
@@ -201,12 +215,22 @@ func (b batchCard) askWhereToBegin() error {
 			" has been replaced or rewritten since.",
 		Hint: "Continue if the rows up to there still have the change. Start over if they have their old values.",
 	}
-	if b.HasSameKey {
+	if !b.IsReplaced {
+		question.Message = "Continue, or start over? " + stop + ". " + b.describeReturnedRows()
+	}
+
+	const withoutPositionHint = "Add a condition that excludes the changed rows, or start over."
+	switch {
+	case b.Position.IsLost:
+		question.Message = fmt.Sprintf("dbbot cannot continue, because it is unknown how far %s came. "+
+			"A crash or failover has lost its position.", approval.RequestID(b.Position.Request))
+		question.Hint = withoutPositionHint
+	case b.HasSameKey:
 		keep := buildBatchCall(b.sql, b.target.Database, keepsPosition)
 		question.Suggestions = []ops.Suggestion{{Name: "Continue", Call: keep}}
-	} else {
+	default:
 		question.Message = "dbbot cannot continue, because the table has another key now. " + stop + "."
-		question.Hint = "Add a condition that excludes the changed rows, or start over."
+		question.Hint = withoutPositionHint
 	}
 
 	reset := buildBatchCall(b.sql, b.target.Database, resetsPosition)

@@ -53,8 +53,11 @@ func (t Tools) runBatches(ctx context.Context, plan rowChangePlan, run runner.Ru
 	readCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), positionReadTimeout)
 	defer cancel()
 	position, readErr := t.readFinalPosition(readCtx, request, plan)
+	title := plan.formatBatchTitle("at least ", result.ChangedRows) + ", and stopped"
+	if position.IsLost {
+		return plan.unfinishedBatchesView(request, title, answer.PlainText(lostPositionText)), err
+	}
 	if readErr != nil || position.Request != int64(request.ID) {
-		title := plan.formatBatchTitle("at least ", result.ChangedRows) + ", and stopped"
 		return plan.unfinishedBatchesView(request, title, answer.PlainText(resumeText)), err
 	}
 	return plan.stoppedBatchesView(request, position.ChangedRows), err
@@ -100,6 +103,9 @@ func (t Tools) inspectOrphanedBatches(
 		return command.ChangeUnclear, answer.View{}, err
 	case position.Request == 0:
 		return command.ChangeNotDone, answer.View{Result: ops.RequestResult{Rows: &ops.RowBalance{}}}, nil
+	case position.IsLost && !position.IsFinished:
+		title := "It is not known how many rows of " + formatTableName(plan.Batches.Table) + " changed"
+		return command.ChangeUnclear, plan.unfinishedBatchesView(request, title, answer.PlainText(lostPositionText)), nil
 	case !position.IsFinished:
 		view := plan.stoppedBatchesView(request, position.ChangedRows)
 		return command.ChangePartial, view, nil
@@ -120,7 +126,10 @@ func (r rowChangePlan) formatBatchTitle(limit string, rows int64) string {
 	return formatRowChange(verb.past, count, verb.preposition, r.Batches.Table, 0)
 }
 
-const resumeText = "The finished batches remain. Resume continues after them, and changes no row twice."
+const (
+	resumeText       = "The finished batches remain. Resume continues after them, and changes no row twice."
+	lostPositionText = "The finished batches remain, but their position is lost. Resume asks you how to go on."
+)
 
 func (r rowChangePlan) stoppedBatchesView(request approval.Request, rows int64) answer.View {
 	if rows == 0 {

@@ -169,7 +169,19 @@ func describeRowDifference(was, is rowChangePlan) string {
 // toPlannedChange adds the identity of the server to the plan.
 func (r rowChangePlan) toPlannedChange(s apply.Server, v answer.View) command.PlannedChange[rowChangePlan] {
 	r.SystemID, r.Database = s.System, s.Database
+	_, statement := r.asMigrationStep()
+	switch {
+	case r.isInBatches():
+		addLossInCrash(&v, s, "the position for Resume")
+	case r.Refusal == "" && statement.Kind() == script.KindRows:
+		addLossInCrash(&v, s, "the Undo")
+	}
 	return command.PlannedChange[rowChangePlan]{Plan: r, View: v, DatabaseIdentity: s.Identity()}
+}
+
+func addLossInCrash(view *answer.View, server apply.Server, lost string) {
+	lines := answer.NonEmptyLines(migrations.DescribeLossInCrash(server, lost))
+	view.AddResults(newSentenceSection("publication", "Publication", ops.NoSeverity, lines))
 }
 
 // asMigrationStep converts the plan to a migration, and returns its first statement too. A plan without SQL gets a placeholder, which

@@ -75,7 +75,9 @@ func (t Tools) planSeries(ctx context.Context, wanted requestedSeries) (planned 
 		return planned, err
 	}
 	plan.SystemID, plan.Database = server.System, server.Database
-	return command.PlannedChange[seriesPlan]{Plan: plan, View: plan.view(), DatabaseIdentity: server.Identity()}, nil
+	view := plan.view()
+	addLossInCrash(&view, server, "the Undo")
+	return command.PlannedChange[seriesPlan]{Plan: plan, View: view, DatabaseIdentity: server.Identity()}, nil
 }
 
 func (s seriesPlan) view() answer.View {

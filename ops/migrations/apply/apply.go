@@ -66,6 +66,7 @@ type Server struct {
 	Version  int // server_version_num
 
 	NeonTimeline string
+	Publication  string // because of which dbbot's tables are unlogged; usually empty
 }
 
 func (s Server) Identity() approval.DatabaseIdentity {
@@ -275,6 +276,9 @@ func (r *run) checkStartAndMoveRecordedSteps(ctx context.Context, steps []Prepar
 	}
 	current, err := r.ReadHistory(ctx)
 	if err != nil {
+		return err
+	}
+	if err := r.prepareRecord(ctx); err != nil {
 		return err
 	}
 	r.existing = *r.lastTables

@@ -2,6 +2,7 @@ package apply
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/jackc/pgx/v5"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/history"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/pg/publication"
 )
 
 // HistoryWriter changes the history of a migration tool. It runs none of the migrations' SQL.
@@ -58,6 +60,9 @@ func (c *Conn) markMigrations(
 				c.queueUnfinishedMarkRemoval(b, m)
 			}
 		}
+		if c.tool().OmitsFailures && existing.hasRecordedSteps() {
+			c.queueRecordCopy(b)
+		}
 	})
 }
 
@@ -77,14 +82,11 @@ func (c *Conn) AcceptDifferences(ctx context.Context, migrations []planner.Migra
 			Hint: "GRANT CREATE ON DATABASE " + connect.QuoteIdent(c.server.Database) + " TO " + connect.QuoteIdent(c.server.Role) + ";",
 		}
 	}
-	b := &pgx.Batch{}
-	if !existing.hasSchema {
-		b.Queue(createSchemaSQL)
-		b.Queue("GRANT USAGE ON SCHEMA dbbot_migrations TO PUBLIC")
+	if err := c.prepareRecord(ctx); err != nil {
+		return err
 	}
-	b.Queue("CREATE TABLE IF NOT EXISTS " + acceptedDifferencesTable.sql() + ` (history text NOT NULL, name text NOT NULL, sum text NOT NULL,
-		request bigint NOT NULL, at timestamptz NOT NULL DEFAULT now(), PRIMARY KEY (history, name))`)
-	b.Queue("GRANT SELECT ON " + acceptedDifferencesTable.sql() + " TO PUBLIC")
+
+	b := &pgx.Batch{}
 	for _, m := range migrations {
 		sum := ""
 		if m.Up != nil {
@@ -98,8 +100,31 @@ func (c *Conn) AcceptDifferences(ctx context.Context, migrations []planner.Migra
 		return err
 	}
 
-	err = pgx.BeginFunc(ctx, c.conn, func(tx pgx.Tx) error { return tx.SendBatch(ctx, b).Close() })
+	err = pgx.BeginFunc(ctx, c.conn, func(tx pgx.Tx) error {
+		if err := c.createAcceptedTable(ctx, existing); err != nil {
+			return err
+		}
+		return tx.SendBatch(ctx, b).Close()
+	})
 	return c.historyChangeError(ctx, err)
+}
+
+const createAcceptedSQL = `CREATE TABLE IF NOT EXISTS %[1]s (
+		history text NOT NULL, name text NOT NULL, sum text NOT NULL,
+		request bigint NOT NULL, at timestamptz NOT NULL DEFAULT now(), PRIMARY KEY (history, name));
+	GRANT SELECT ON %[1]s TO PUBLIC`
+
+func (c *Conn) createAcceptedTable(ctx context.Context, existing existingTables) error {
+	sql := fmt.Sprintf(createAcceptedSQL, acceptedDifferencesTable.sql())
+	if !existing.hasSchema {
+		sql = createSchemaSQL + "; GRANT USAGE ON SCHEMA dbbot_migrations TO PUBLIC; " + sql
+	}
+	if err := c.exec(ctx, sql); err != nil {
+		return err
+	}
+
+	_, err := publication.ExcludeTable(ctx, c.conn, acceptedDifferencesTable.sql())
+	return err
 }
 
 // changeHistory runs the statements that queueChanges adds, in one transaction. It creates the tool's table if that is
@@ -108,6 +133,9 @@ func (c *Conn) changeHistory(ctx context.Context, queueChanges func(*pgx.Batch, 
 	existing, err := c.findTablesAndChooseRecord(ctx)
 	if err != nil {
 		return c.ExplainReadError(err)
+	}
+	if err := c.prepareRecord(ctx); err != nil {
+		return err
 	}
 	tx, err := c.conn.Begin(ctx)
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/pg/publication"
 )
 
 const (
@@ -145,6 +146,8 @@ func (c *Conn) readServerIdentityAndRejectReplica(ctx context.Context) error {
 	batch.Queue(serverIdentitySQL).QueryRow(connect.ScanInto(&c.backendPID, &c.server.System, &c.server.Database, &schema,
 		&c.server.Role, &c.server.Version, &isReplica, &c.searchPath.Setting, &c.searchPath.Schemas, &c.server.NeonTimeline))
 	owner := c.queueOwnerRead(&batch)
+	batch.Queue("SELECT " + publication.FindSQL(recordedStepsTable.schema)).
+		QueryRow(connect.ScanInto(&c.server.Publication))
 	if !c.sessionOptions.IsForReader {
 		batch.Queue(c.settingsSQL())
 		batch.Queue("SET search_path = " + safeSearchPath)

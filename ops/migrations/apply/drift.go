@@ -66,13 +66,16 @@ func (c *Conn) TrackDrift(ctx context.Context, auditCreation func() error) (plan
 		return c.ReadDrift(ctx)
 	}
 
-	if c.shouldCreateRecord(ctx, progress.position) {
+	if c.shouldCreateRecord(progress.position) {
 		if err := auditCreation(); err != nil {
 			return planner.Drift{}, err
 		}
-		if err := c.createRecord(ctx); err != nil {
+		if err := c.defineRecord(ctx, c.createRecordTableSQL(c.lastTables.recordTables)); err != nil {
 			return c.ReadDrift(ctx)
 		}
+	}
+	if sql := c.changePersistenceSQL(); sql != "" {
+		_ = c.defineRecord(ctx, sql) // as in prepareRecord, the record stays usable
 	}
 	if !c.lastTables.canStoreBaseline() {
 		return c.ReadDrift(ctx)
@@ -101,24 +104,18 @@ func (c *Conn) TrackDrift(ctx context.Context, auditCreation func() error) (plan
 }
 
 // shouldCreateRecord reports whether a background check should create dbbot's record for a baseline. It creates nothing
-// among the application's tables, before the tool's first migration, or if subscribers would miss the new table.
-func (c *Conn) shouldCreateRecord(ctx context.Context, position planner.Position) bool {
+// among the application's tables, or before the tool's first migration.
+func (c *Conn) shouldCreateRecord(position planner.Position) bool {
 	existing := c.lastTables
 	hasRecord := existing.hasOlderTable || existing.hasTable
-	if hasRecord || !existing.isUsable || position.Version == "" || c.options.CreatesRecordOnlyInRuns {
-		return false
-	}
-
-	var isPublished bool
-	err := c.Reader().QueryRow(ctx, "SELECT EXISTS (SELECT FROM pg_publication WHERE puballtables)").Scan(&isPublished)
-	return err == nil && !isPublished
+	return !hasRecord && existing.isUsable && position.Version != "" && !c.options.CreatesRecordOnlyInRuns
 }
 
-// createRecord does nothing while another session of dbbot changes the database.
-func (c *Conn) createRecord(ctx context.Context) error {
+// defineRecord creates or alters the record. It does nothing while another session of dbbot changes the database.
+func (c *Conn) defineRecord(ctx context.Context, sql string) error {
 	var batch pgx.Batch
-	batch.Queue(fmt.Sprintf("DO $$ BEGIN IF pg_try_advisory_xact_lock(%d) THEN %s END IF; END $$",
-		ops.DatabaseLockKey, c.createRecordTableSQL(c.lastTables.recordTables)))
+	block := fmt.Sprintf("BEGIN IF pg_try_advisory_xact_lock(%d) THEN %s END IF; END", ops.DatabaseLockKey, sql)
+	batch.Queue("DO " + ops.QuoteLiteral(block))
 	c.queueTableSearch(&batch, c.lastTables)
 	return c.writeBatch(ctx, &batch)
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/migrations/history"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/snapshot"
 	"github.com/dbbot/dbbot/ops/pg/connect"
@@ -50,6 +51,9 @@ const (
 	baselineHistory = `"dbbot_migrations"."baselines"`
 )
 
+// hasBaselineSQL is a condition on a row of the record.
+const hasBaselineSQL = "NOT objects ? '" + history.TokenSumKey + "'"
+
 func (c *Conn) baselineRowSQL() string {
 	return c.recordTable.sql() + " WHERE request = 0 AND name = " + ops.QuoteLiteral(c.toolTable.sql())
 }
@@ -67,7 +71,7 @@ func (c *Conn) readBaseline(ctx context.Context, existing existingTables) (b bas
 			QueryRow(connect.ScanIfFound(&b, &b.revision, &b.isRestored))
 	}
 	batch.Queue("SELECT objects, request, finished, to_version, coalesce((objects ->> 'history')::int, 0) FROM " +
-		c.recordedStepsSQL(existing.recordTables) + " o WHERE request <> 0 AND objects IS NOT NULL LIMIT 1").
+		c.recordedStepsSQL(existing.recordTables) + " o WHERE request <> 0 AND " + hasBaselineSQL + " LIMIT 1").
 		QueryRow(connect.ScanIfFound(&older.olderSums, &older.Request, &older.At, &older.Position.Version, &older.Position.Count))
 	err = c.Reader().SendBatch(ctx, &batch).Close()
 
@@ -194,7 +198,8 @@ func (r *run) recordBaseline(ctx context.Context) {
 
 	var batch pgx.Batch
 	r.queueBaselineUpdate(&batch, compared)
-	batch.Queue("UPDATE "+r.recordTable.sql()+" SET objects = NULL WHERE objects IS NOT NULL AND (request, name) <> (0, $1)", r.toolTable.sql())
+	const isOlderBaselineSQL = hasBaselineSQL + " AND (request, name) <> (0, $1)"
+	batch.Queue("UPDATE "+r.recordTable.sql()+" SET objects = NULL WHERE "+isOlderBaselineSQL, r.toolTable.sql())
 	_ = r.conn.SendBatch(ctx, &batch).Close()
 }
 

@@ -136,6 +136,8 @@ func (c *Conn) queueTableSearch(batch *pgx.Batch, existing *existingTables) {
 			&rights.readOnlySource, &rights.hasSchema, &rights.canCreate, &rights.missingOnTable))
 
 	older := tableName{c.toolTable.schema, fallbackTable}
+	existing.own.queueRead(batch, recordedStepsTable)
+	existing.older.queueRead(batch, older)
 	batch.Queue(recordTablesSQL, recordedStepsTable.schema, older.sql()).QueryRow(func(row pgx.Row) error {
 		t := &existing.recordTables
 		err := row.Scan(&t.hasSchema, &t.hasTable, &t.isReadable, &t.isUsable,

@@ -87,7 +87,7 @@ func (r *run) recordStart(ctx context.Context, stepIndex int, p PreparedStep) er
 	if err := r.beginAndRecordStart(ctx, stepIndex, p, check, r.tool().VisibleStart); err != nil {
 		return err
 	}
-	return r.exec(ctx, "COMMIT")
+	return r.exec(ctx, r.recordCopySQL()+"; COMMIT")
 }
 
 // recordEnd records in one transaction that the file has finished, if nobody has changed the tool's row meanwhile.
@@ -281,9 +281,10 @@ func isServerError(err error) bool {
 // dbbot's own role, whatever role the file has set.
 func (r *run) recordAppliedStatementsSQL(stepIndex, appliedStatements int, p PreparedStep) string {
 	return fmt.Sprintf("SET LOCAL SESSION AUTHORIZATION DEFAULT; SET LOCAL ROLE NONE; "+
-		"UPDATE %s SET done = %d, sum = '%s' WHERE (request, asked, step) = (%d, '%s', %d)",
+		"UPDATE %s SET done = %d, sum = '%s' WHERE (request, asked, step) = (%d, '%s', %d); %s",
 		r.recordTable.sql(), appliedStatements, p.checksumOfFirstStatements(appliedStatements),
-		r.options.Request, r.options.RequestedAt.UTC().Format("2006-01-02 15:04:05.999999Z07:00"), stepIndex)
+		r.options.Request, r.options.RequestedAt.UTC().Format("2006-01-02 15:04:05.999999Z07:00"), stepIndex,
+		r.recordCopySQL())
 }
 
 // checksumOfFirstStatements returns the checksum of the file's first statements. A corrected file can continue after the applied

@@ -250,6 +250,7 @@ func (r *run) recordFailureOrRemoveRecord(ctx context.Context, stepIndex int, p 
 		// The row has a new xmin now. Keep the mark equal to it, so that the row still counts as unchanged.
 		b.Queue("UPDATE "+r.recordTable.sql()+" SET mark = "+transactionIDSQL+whereStepSQL, r.options.Request, r.options.RequestedAt, stepIndex)
 	}
+	r.queueRecordCopy(b)
 	b.Queue("COMMIT")
 	return r.conn.SendBatch(ctx, b).Close()
 }

@@ -25,11 +25,13 @@ func (c *Conn) queueStepRecord(b *pgx.Batch, stepIndex int, p PreparedStep) {
 		aliasValues = ", " + ops.QuoteLiteral(c.options.Alias) + ", " + ops.QuoteLiteral(c.toolTable.sql())
 	}
 	b.Queue("INSERT INTO "+c.recordTable.sql()+` (request, asked, step, name, sum, down, from_version, to_version,
-			statements, whole, done, mark, started`+aliasColumns+`)
-		VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, `+transactionIDSQL+`, clock_timestamp()`+aliasValues+`)`,
+			statements, whole, done, objects, mark, started`+aliasColumns+`)
+		VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, jsonb_build_object($12::text, $13::text),
+			`+transactionIDSQL+`, clock_timestamp()`+aliasValues+`)`,
 		c.options.Request, c.options.RequestedAt, stepIndex, p.Step.Migration.Name,
 		p.checksumOfFirstStatements(p.Step.AppliedStatements), p.Step.Down, p.Step.From, p.Step.To,
-		p.progressUnits(), p.Script.ParseError != "", p.Step.AppliedStatements)
+		p.progressUnits(), p.Script.ParseError != "", p.Step.AppliedStatements,
+		history.TokenSumKey, p.Step.SumRecordedTokens())
 }
 
 // transactionIDSQL is the id of the current transaction in the form of the xmin of the rows that it writes. If the
@@ -39,6 +41,7 @@ const transactionIDSQL = "(txid_current() & 4294967295)"
 func (c *Conn) queueStepRecordEnd(b *pgx.Batch, stepIndex int, p PreparedStep) {
 	b.Queue("UPDATE "+c.recordTable.sql()+" SET finished = clock_timestamp(), done = statements, sum = $4 WHERE (request, asked, step) = ($1, $2, $3)",
 		c.options.Request, c.options.RequestedAt, stepIndex, p.Step.RecordedSum())
+	c.queueRecordCopy(b)
 }
 
 // errHistoryMoved means that somebody, or the previous file, changed the migration history between two steps.
@@ -113,6 +116,8 @@ type recordTables struct {
 	hasOlderView        bool // a view with the name of the moved table exists
 	olderIsComplete     bool // fallbackTable has the columns mark and objects
 	olderHasAlias       bool // fallbackTable has the columns alias and history
+
+	own, older recordPersistence // of recordedStepsTable and of fallbackTable
 }
 
 func (r recordTables) hasRecordedSteps() bool { return r.isReadable || r.hasOlderTable }
@@ -177,7 +182,8 @@ const recordedStepColumns = "request, asked, step, name, sum, down, from_version
 func (c *Conn) recordedStepsSQL(t recordTables) string {
 	var queries []string
 	if t.isReadable {
-		queries = append(queries, "SELECT "+recordedStepColumns+", mark, objects FROM "+recordedStepsTable.sql()+
+		rowsSQL := t.own.rowsSQL(recordedStepsTable)
+		queries = append(queries, "SELECT "+recordedStepColumns+", mark, objects FROM "+rowsSQL+
 			" WHERE history IS NULL OR history = "+ops.QuoteLiteral(c.toolTable.sql()))
 	}
 	if t.hasOlderTable {
@@ -186,7 +192,7 @@ func (c *Conn) recordedStepsSQL(t recordTables) string {
 			newerColumns = ", mark, objects"
 		}
 		table := tableName{c.toolTable.schema, fallbackTable}
-		queries = append(queries, "SELECT "+recordedStepColumns+newerColumns+" FROM "+table.sql())
+		queries = append(queries, "SELECT "+recordedStepColumns+newerColumns+" FROM "+t.older.rowsSQL(table))
 	}
 	return "(" + strings.Join(queries, " UNION ALL ") + ")"
 }
@@ -201,10 +207,10 @@ func (c *Conn) createRecordTableSQL(t recordTables) string {
 			sql = createSchemaSQL + "; GRANT USAGE ON SCHEMA dbbot_migrations TO PUBLIC; " +
 				"COMMENT ON SCHEMA dbbot_migrations IS 'What dbbot recorded of the migrations that it ran';\n"
 		}
-		sql += fmt.Sprintf(createRecordSQL, c.recordTable.sql()) + "GRANT SELECT ON " + c.recordTable.sql() + " TO PUBLIC;\n"
+		sql += t.own.createSQL(c.recordTable) + "GRANT SELECT ON " + c.recordTable.sql() + " TO PUBLIC;\n"
 	case c.recordTable == recordedStepsTable:
 	case !t.hasOlderTable:
-		sql = fmt.Sprintf(createRecordSQL, c.recordTable.sql())
+		sql = t.older.createSQL(c.recordTable)
 	case !t.olderIsComplete:
 		sql = fmt.Sprintf("ALTER TABLE %s ADD COLUMN IF NOT EXISTS mark bigint, ADD COLUMN IF NOT EXISTS objects jsonb;\n", c.recordTable.sql())
 	}
@@ -217,9 +223,9 @@ const createSchemaSQL = "CREATE SCHEMA dbbot_migrations"
 //   - sum is Step.RecordedSum, or that of the applied statements (their number is done) until the file is finished;
 //   - whole means that the file was sent in one message, so that nobody counted its statements;
 //   - mark has the value of transactionIDSQL;
-//   - objects has a baseline, in a row that is no step (drift_baseline.go);
+//   - objects has history.TokenSumKey, or a baseline in a row that is no step (drift_baseline.go);
 //   - alias is what people call the database, and history is the tool's table.
-const createRecordSQL = `CREATE TABLE %s (
+const createRecordSQL = `CREATE %s %s (
     request bigint NOT NULL, asked timestamptz NOT NULL, step integer NOT NULL,
     name text NOT NULL, sum text NOT NULL, down boolean NOT NULL, from_version text NOT NULL, to_version text NOT NULL,
     statements integer NOT NULL, done integer NOT NULL DEFAULT 0, whole boolean NOT NULL,
@@ -228,7 +234,7 @@ const createRecordSQL = `CREATE TABLE %s (
 );
 `
 
-// moveLockTimeout limits the wait for the lock that moving the older table needs. A reader such as pg_dump must not
+// moveLockTimeout limits the wait for the lock that a move or a rewrite needs. A reader such as pg_dump must not
 // delay a migration.
 const moveLockTimeout = 500 * time.Millisecond
 
@@ -253,9 +259,7 @@ func (r *run) moveRecordedStepsToOwnSchema(ctx context.Context) error {
 	default:
 		return nil
 	}
-	if err := r.exec(ctx, fmt.Sprintf("BEGIN; SET LOCAL lock_timeout = %d; %s; COMMIT", moveLockTimeout.Milliseconds(), sql)); err != nil {
-		r.rollBack(ctx)
-	}
+	r.tryBriefly(ctx, sql)
 	existing, err := r.findTablesAndChooseRecord(ctx)
 	if err != nil {
 		return r.ExplainReadError(err)

@@ -27,6 +27,9 @@ const (
 	FallbackTable = ownership.FallbackTable
 )
 
+// TokenSumKey names planner.RecordedStep.TokenSum in the column objects of a step. It ends with the format's version.
+const TokenSumKey = "token_sum_1"
+
 // Source says where a migration history is, and how much of it to read.
 //
 // If Table has no schema, the tool looks only in the first schema of the search path, and starts a new history if that

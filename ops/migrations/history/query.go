@@ -202,6 +202,12 @@ func findSQL(searches ...search) string {
 		WHERE CASE label ` + strings.Join(cases, " ") + ` END`
 }
 
+// recordSourceSQL is the value of {record}, which is {table} for dbbot's own tables. A replica refuses to open an
+// unlogged one, so that counts as emptied by a crash.
+const recordSourceSQL = `CASE
+	WHEN pg_is_in_recovery() AND (SELECT relpersistence = 'u' FROM pg_class own WHERE own.oid = name::regclass)
+	THEN format('unnest(NULL::%s[])', name) ELSE name || ' TABLESAMPLE system (100)' END`
+
 // readSQL returns an expression that evaluates the SQL of a format for a row of findSQL. It is NULL if there is an
 // obstacle. chosenSQL is the value of {chosen}, the name of {column}, or the text of {expression}.
 //
@@ -210,11 +216,12 @@ func findSQL(searches ...search) string {
 func readSQL(rowsSQL, chosenSQL string) string {
 	rowsSQL = strings.NewReplacer(
 		"%", "%%", "{table}", "%1$s TABLESAMPLE system (100)", "{chosen}", "%2$L", "{column}", "%2$I",
-		"{expression}", "%2$s",
+		"{expression}", "%2$s", "{oid}", "%1$L::regclass", "{record}", "%3$s",
 	).Replace(rowsSQL)
 	query := "SELECT /* dbbot */ encode(convert_to(json_strip_nulls(" + rowsSQL + ")::text, getdatabaseencoding()), 'hex') AS hex"
 
-	xml := "query_to_xml(format(" + ops.QuoteLiteral(query) + ", name, " + chosenSQL + "), false, true, '')::text"
+	arguments := strings.Join([]string{ops.QuoteLiteral(query), "name", chosenSQL, recordSourceSQL}, ", ")
+	xml := "query_to_xml(format(" + arguments + "), false, true, '')::text"
 	hex := "nullif(split_part(split_part(" + xml + ", '<hex>', 2), '<', 1), '')"
 	return "CASE WHEN obstacle IS NULL THEN convert_from(decode(" + hex + ", 'hex'), getdatabaseencoding())::json END"
 }

@@ -246,6 +246,8 @@ type RecordedStep struct {
 	IsFirst bool // of its run
 	At      time.Time
 	Took    time.Duration
+
+	TokenSum string // see Step.SumRecordedTokens; empty in the steps of versions up to 0.20
 }
 
 // versionNumber returns the number at the start of golang-migrate's names.

@@ -8,7 +8,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-// UndoneMigration is a migration that dbbot has undone, and whose file has not changed since it ran.
+// UndoneMigration is a migration that dbbot has undone, and whose SQL has not changed since it ran.
 // It is stored as JSON in decisions about releases.
 type UndoneMigration struct {
 	Name    string
@@ -47,7 +47,8 @@ func (s Status) mayBeRenamedTo(oldName string, m Migration) bool {
 }
 
 // isUndoneText reports whether a migration has the text that the down step at this index has undone. The step that
-// applied it tells that. If the tool has applied it instead, the file counts as it was at the down step.
+// applied it tells that. If the tool has applied it instead, the file counts as it was at the down step. Comments and
+// layout do not count.
 func (s Status) isUndoneText(index int, m Migration) bool {
 	down := s.history.RecordedSteps[index]
 	for _, step := range slices.Backward(s.history.RecordedSteps[:index]) {
@@ -55,13 +56,17 @@ func (s Status) isUndoneText(index int, m Migration) bool {
 			continue
 		}
 		if !step.Down {
-			return !isEdited(step.Sum, m.Up)
+			return step.hasSQLOf(m.Up) || (down.Sum == step.Sum && down.hasSQLOf(m.Up))
 		}
 		break
 	}
 
 	isOlderRecord := m.Down != nil && m.Down.Sum == down.Sum && m.Name == down.Name
-	return isOlderRecord || !isEdited(down.Sum, m.Up)
+	return isOlderRecord || down.hasSQLOf(m.Up)
+}
+
+func (r RecordedStep) hasSQLOf(file *File) bool {
+	return !isEdited(r.Sum, file) || (r.TokenSum != "" && r.TokenSum == file.sumTokens())
 }
 
 // ListUndone returns those of the pending migrations that dbbot has undone.
@@ -127,4 +132,12 @@ func (s Step) RecordedSum() string {
 		return s.File().Sum
 	}
 	return s.Migration.Up.Sum
+}
+
+// SumRecordedTokens is like RecordedSum, but ignores comments and layout. It is empty if the text is missing or large.
+func (s Step) SumRecordedTokens() string {
+	if up := s.Migration.Up; up != nil && len(up.SQL) > 0 {
+		return up.sumTokens()
+	}
+	return ""
 }

@@ -46,10 +46,14 @@ func (s *saver) finish(ctx context.Context, tx *pgx.Conn) error {
 		}
 		statements = append(statements, "DROP TABLE "+buildCopyName(i))
 	}
+	if s.HasUnloggedRows {
+		statements = append(statements, "SELECT /* dbbot */ EXISTS (TABLE "+s.UndoTable+") AS has_rows")
+	}
 	values, err := queryScript(ctx, tx, statements)
 	if err != nil {
 		return err
 	}
+	s.HasUnloggedRows = values["has_rows"] == "t"
 
 	var writes map[uint32]tableWrites
 	if err := json.Unmarshal([]byte(values["writes"]), &writes); err != nil {

@@ -63,6 +63,8 @@ type Reverse struct {
 	UndoTable     string // has the saved rows
 	TransactionID string // of the file; empty if it had several transactions
 	StartedAt     string // that transaction, in UTC; empty in the reverses of 0.19
+
+	HasUnloggedRows bool `json:",omitempty"` // UndoTable is empty only if a crash or a failover has lost them
 }
 
 // Addition is a new table or column, whose values the reverse drops. It has the names from after the file.

@@ -87,9 +87,11 @@ func (s *saver) begin(ctx context.Context, tx *pgx.Conn) error {
 		if err := s.checkTables(ctx, connect.Reader{Conn: tx}); err != nil {
 			return err
 		}
-		if err := s.table.CreateForMigration(ctx, tx, ops.Map(s.Tables, getName)); err != nil {
+		isUnlogged, err := s.table.CreateForMigration(ctx, tx, ops.Map(s.Tables, getName))
+		if err != nil {
 			return err
 		}
+		s.HasUnloggedRows = isUnlogged // until finish knows whether there are any
 		s.UndoTable = s.table.String()
 	}
 

@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/pg/connect"
 	"github.com/dbbot/dbbot/ops/pg/toolhistory"
+	"github.com/dbbot/dbbot/ops/rows/edit"
 )
 
 // countTimeoutSQL limits each count, because people wait for an undo during an outage.
@@ -89,19 +90,34 @@ func checkUnchanged(ctx context.Context, tx *pgx.Conn, history toolhistory.Table
 	}
 
 	for _, r := range ops.Filter(reverses, func(r *Reverse) bool { return r.UndoTable != "" }) {
-		var exists bool
-		err := tx.QueryRow(ctx, "SELECT pg_catalog.to_regclass($1) IS NOT NULL", r.UndoTable).Scan(&exists)
-		if err != nil {
+		if err := r.checkSavedRowsExist(ctx, tx); err != nil {
 			return err
-		}
-		if !exists {
-			return &ops.Error{
-				Message: "The saved values of the migration are gone. Backups and restored databases do not have them.",
-				Hint:    "Get the old values from a backup, with /db restore.",
-			}
 		}
 	}
 	return nil
+}
+
+const lostRowsMessage = "A crash or failover has lost the saved values of the migration."
+
+func (r *Reverse) checkSavedRowsExist(ctx context.Context, tx *pgx.Conn) error {
+	var exists bool
+	err := tx.QueryRow(ctx, "SELECT pg_catalog.to_regclass($1) IS NOT NULL", r.UndoTable).Scan(&exists)
+	switch {
+	case err != nil:
+		return err
+	case !exists:
+		return &ops.Error{
+			Message: "The saved values of the migration are gone. Backups and restored databases do not have them.",
+			Hint:    "Get the old values from a backup, with /db restore.",
+		}
+	case !r.HasUnloggedRows:
+		return nil
+	}
+
+	if err := tx.QueryRow(ctx, "SELECT EXISTS (TABLE "+r.UndoTable+")").Scan(&exists); err != nil || exists {
+		return err
+	}
+	return &ops.Error{Message: lostRowsMessage, Hint: edit.LostRowsHint}
 }
 
 // findFirstDifference judges each object by the first reverse that relies on it.

@@ -27,6 +27,10 @@ func (s SavedTable) Label(c SavedColumn) string {
 // FormatSQL returns the whole reverse of a file that has run.
 func (r *Reverse) FormatSQL(choices Choices) string {
 	var values, identities []string
+	if r.HasUnloggedRows { // a crash may follow the last check before the run
+		const checkSQL = "BEGIN IF NOT EXISTS (TABLE %s) THEN RAISE '%s'; END IF; END"
+		values = append(values, buildBlockSQL(fmt.Sprintf(checkSQL, r.UndoTable, lostRowsMessage)))
+	}
 	for _, s := range r.Sequences {
 		restart := "ALTER SEQUENCE " + s.Name + " RESTART WITH " + s.NextValue
 		if s.IsIdentity {

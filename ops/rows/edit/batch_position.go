@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	_ "embed"
+	"encoding/json"
 	"fmt"
 	"slices"
 
@@ -13,6 +14,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/pg/publication"
 	"github.com/dbbot/dbbot/ops/pg/sqltree"
 )
 
@@ -31,6 +33,10 @@ type Position struct {
 	EndKey       rowValues `json:"end_key"`  // the highest key at the start
 	TableMarks   []string  `json:"table_marks"`
 	IsFinished   bool      `json:"is_finished"`
+
+	// IsLost means that a crash or a failover has emptied the unlogged table. The keys are then unknown, and so are
+	// ChangedRows unless the run had finished.
+	IsLost bool `json:"-"`
 }
 
 // IsUnfinished reports whether a run has begun and not reached the end.
@@ -90,10 +96,14 @@ func (b batchedStatement) readPositions(ctx context.Context, tx *pgx.Conn) (own 
 	}
 
 	var all []Position
-	sql := "SELECT pg_catalog.jsonb_agg(p ORDER BY request) FROM " + b.positions + " p"
-	if err := tx.QueryRow(ctx, connect.MarkOwnQuery(sql)).Scan(&all); err != nil {
+	var comment string
+	const positionsSQL = `SELECT pg_catalog.jsonb_agg(p ORDER BY request),
+		coalesce(pg_catalog.obj_description($1::regclass, 'pg_class'), '') FROM `
+	sql := connect.MarkOwnQuery(positionsSQL + b.positions + " p")
+	if err := tx.QueryRow(ctx, sql, b.positions).Scan(&all, &comment); err != nil {
 		return own, nil, err
 	}
+	all = append(all, listLostPositions(comment, all)...)
 
 	isOwn := func(p Position) bool { return p.Digest == b.digest }
 	own, _ = ops.Find(all, isOwn)
@@ -101,6 +111,44 @@ func (b batchedStatement) readPositions(ctx context.Context, tx *pgx.Conn) (own 
 		return own, nil, &ops.Error{Message: "A newer dbbot has begun this statement.", Hint: "Upgrade dbbot."}
 	}
 	return own, slices.DeleteFunc(all, isOwn), nil
+}
+
+// The comment of the table with the positions names each run, without keys. It is logged even if the table is not.
+
+// listLostPositions ignores a comment that dbbot has not written.
+func listLostPositions(comment string, stored []Position) (lost []Position) {
+	var named []Position
+	if json.Unmarshal([]byte(comment), &named) != nil {
+		return nil
+	}
+
+	for _, p := range named {
+		if !slices.ContainsFunc(stored, func(other Position) bool { return other.Digest == p.Digest }) {
+			p.IsLost = true
+			lost = append(lost, p)
+		}
+	}
+	return lost
+}
+
+// nameRunsInComment follows a write of the positions, in its transaction. It returns them all.
+func (b batchedStatement) nameRunsInComment(ctx context.Context, tx *pgx.Conn) ([]Position, error) {
+	own, others, err := b.readPositions(ctx, tx)
+	if err != nil {
+		return nil, err
+	}
+
+	all := append(others, own)
+	comment, err := json.Marshal(ops.Map(all, func(p Position) Position {
+		p.LastKey = nil
+		p.EndKey = nil
+		p.TableMarks = nil
+		return p
+	}))
+	if err != nil {
+		return nil, err
+	}
+	return all, connect.ExecScript(ctx, tx, "COMMENT ON TABLE "+b.positions+" IS "+ops.QuoteLiteral(string(comment)))
 }
 
 // ReadPosition returns the zero value if the statement has never begun in batches.
@@ -167,6 +215,9 @@ func (s Statement) StartBatches(request int64, start BatchStart) TxFunc {
 		if err != nil {
 			return err
 		}
+		if _, err := publication.ExcludeTable(ctx, tx, b.positions); err != nil {
+			return err
+		}
 
 		tag, err := tx.Exec(ctx, b.buildStartSQL(start.Continues), b.digest, request, start.Earlier)
 		switch {
@@ -174,6 +225,9 @@ func (s Statement) StartBatches(request int64, start BatchStart) TxFunc {
 			return err
 		case tag.RowsAffected() == 0:
 			return &ops.Error{Message: "Another request has run this statement meanwhile.", Hint: "Request it again."}
+		}
+		if _, err := b.nameRunsInComment(ctx, tx); err != nil {
+			return err
 		}
 		return setReaders(ctx, tx, b.positions, []string{b.table.Name})
 	}
@@ -202,17 +256,18 @@ func (b batchedStatement) buildStartSQL(continues bool) string {
 func (b batchedStatement) finishPosition(ctx context.Context, conn *pgx.Conn, request int64) error {
 	const finishSQL = `UPDATE %s SET is_finished = true, last_key = NULL, end_key = NULL
 		WHERE digest = '%s' AND request = %d`
-	err := connect.ExecScript(ctx, conn, "BEGIN", connect.DiscardPointSQL, "LOCK "+b.positions+" IN EXCLUSIVE MODE",
+	err := connect.ExecScript(ctx, conn, connect.BeginSQL, connect.DiscardPointSQL,
+		"LOCK "+b.positions+" IN EXCLUSIVE MODE",
 		fmt.Sprintf(finishSQL, b.positions, b.digest, request))
 	if err != nil {
 		return err
 	}
 
-	own, others, err := b.readPositions(ctx, conn)
+	all, err := b.nameRunsInComment(ctx, conn)
 	switch {
 	case err != nil:
 		return err
-	case slices.ContainsFunc(append(others, own), Position.IsUnfinished):
+	case slices.ContainsFunc(all, func(p Position) bool { return p.EndKey != nil }):
 		return connect.ExecScript(ctx, conn, "COMMIT")
 	}
 	return connect.ExecScript(ctx, conn, "GRANT SELECT ON "+b.positions+" TO PUBLIC", "COMMIT")

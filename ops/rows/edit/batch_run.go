@@ -187,6 +187,8 @@ func (b *batchRunner) reloadPosition(ctx context.Context) error {
 	b.definition = cmp.Or(b.definition, definition)
 	name := ops.PrintableName(b.table.BareName)
 	switch {
+	case stored.IsLost:
+		return &ops.Error{Message: "A crash or failover of the database has lost the position."}
 	case isReplaced || stored.Request == 0 || stored.Batches < b.position.Batches:
 		message := "Another change has replaced, rewritten or restored " + name + "."
 		return &ops.Error{Message: message, Cause: ErrTableReplaced}

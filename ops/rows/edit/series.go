@@ -9,6 +9,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/pg/publication"
 )
 
 const withoutSeriesHint = "Request this statement without the series, so that people approve it."
@@ -78,13 +80,35 @@ func (u UndoTable) ReadSeriesChanges(ctx context.Context, tx *pgx.Conn) ([]Chang
 		return nil, err
 	}
 	found, _ := tx.Query(ctx, "SELECT relation, sum(changes)::bigint FROM "+u.String()+" GROUP BY relation ORDER BY relation")
-	return pgx.CollectRows(found, pgx.RowToStructByPos[ChangedTable])
+	changed, err := pgx.CollectRows(found, pgx.RowToStructByPos[ChangedTable])
+	if err == nil && len(changed) == 0 {
+		err = u.checkNotLost(ctx, tx)
+	}
+	return changed, err
+}
+
+const createSeriesTableSQL = "CREATE TABLE %s (LIKE %s INCLUDING ALL, changes int NOT NULL DEFAULT 1)"
+
+// prepareSeriesTable creates the table of a series, unless it exists.
+func (u UndoTable) prepareSeriesTable(ctx context.Context, tx *pgx.Conn, series UndoTable) (existed bool, err error) {
+	if existed, err = series.exists(ctx, tx); err != nil {
+		return false, err
+	}
+
+	if existed {
+		err = series.checkNotLost(ctx, tx)
+	} else {
+		err = connect.ExecScript(ctx, tx, fmt.Sprintf(createSeriesTableSQL, series, u))
+	}
+	if err == nil {
+		_, err = publication.ExcludeTable(ctx, tx, series.String())
+	}
+	return existed, err
 }
 
 // addToSeriesSQL merges the whole rows of a request into those of its series. A value can change several times. Then its oldest state
 // is restored, unless somebody else has changed it in between.
-const addToSeriesSQL = `CREATE TABLE IF NOT EXISTS %[1]s (LIKE %[2]s INCLUDING ALL, changes int NOT NULL DEFAULT 1);
-	INSERT INTO %[1]s AS kept (n, relation, key, was, became) OVERRIDING SYSTEM VALUE
+const addToSeriesSQL = `INSERT INTO %[1]s AS kept (n, relation, key, was, became) OVERRIDING SYSTEM VALUE
 	SELECT n + (SELECT coalesce(max(n), 0) FROM %[1]s), relation, key, was, became FROM %[2]s ORDER BY n
 	ON CONFLICT (relation, key) DO UPDATE SET became = excluded.became, changes = kept.changes + 1,
 		was = CASE WHEN kept.became IS NOT DISTINCT FROM excluded.was THEN kept.was ELSE excluded.was || (
@@ -92,7 +116,7 @@ const addToSeriesSQL = `CREATE TABLE IF NOT EXISTS %[1]s (LIKE %[2]s INCLUDING A
 			WHERE kept.became -> c.key = excluded.was -> c.key) END`
 
 func (u UndoTable) addToSeries(ctx context.Context, c *catalog, series UndoTable) error {
-	hasEarlierRows, err := series.exists(ctx, c.conn)
+	hasEarlierRows, err := u.prepareSeriesTable(ctx, c.conn, series)
 	if err != nil {
 		return err
 	}

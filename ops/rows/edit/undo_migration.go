@@ -10,6 +10,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/pg/publication"
 )
 
 // Package reverse fills the undo tables of migrations. They have the same columns, readers and lifetime as the others.
@@ -21,10 +22,10 @@ func NewMigrationUndoTable(request int64, requestedAt time.Time, step int) UndoT
 }
 
 // CreateForMigration creates the empty table for rows of these tables, which must still exist.
-func (u UndoTable) CreateForMigration(ctx context.Context, tx *pgx.Conn, names []string) error {
+func (u UndoTable) CreateForMigration(ctx context.Context, tx *pgx.Conn, names []string) (isUnlogged bool, _ error) {
 	c := newCatalog(tx, MaxRows)
 	if err := c.readNamedTables(ctx, names); err != nil {
-		return err
+		return false, err
 	}
 	tables := ops.Map(names, func(name string) *table { return c.named[name] })
 
@@ -39,16 +40,19 @@ func (u UndoTable) CreateForMigration(ctx context.Context, tx *pgx.Conn, names [
 	view := NameValuesView(u.String())
 	err := connect.ExecScript(ctx, tx,
 		fmt.Sprintf(createUndoTableSQL, u),
-		"ALTER TABLE "+u.String()+" REPLICA IDENTITY FULL", // a publication of all tables would refuse deletions
+		"ALTER TABLE "+u.String()+" REPLICA IDENTITY FULL", // a later publication would refuse deletions
 		fmt.Sprintf(createValuesViewSQL, view, strings.Join(columns, ", "), u),
 		"GRANT SELECT ON "+view+" TO PUBLIC")
 	if err != nil {
-		return err
+		return false, err
+	}
+	if isUnlogged, err = publication.ExcludeTable(ctx, tx, u.String()); err != nil {
+		return false, err
 	}
 	if err := u.recordLayout(ctx, tx, tables); err != nil {
-		return err
+		return false, err
 	}
-	return setReaders(ctx, tx, u.String(), names)
+	return isUnlogged, setReaders(ctx, tx, u.String(), names)
 }
 
 // NameValuesView returns the view that has a line for each saved value of a migration's undo table.

@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/pg/connect"
 )
 
 // savedTable has the names under which an undo table has the rows of a table.
@@ -65,6 +66,10 @@ func (u UndoTable) readSavedTables(ctx context.Context, c *catalog) (tables []sa
 		return nil, err
 	}
 
+	if len(savedTables) == 0 {
+		return nil, u.checkNotLost(ctx, c.conn)
+	}
+
 	for _, saved := range savedTables {
 		rows, err := u.matchSavedTable(ctx, c, layout, saved)
 		if err != nil {
@@ -73,6 +78,27 @@ func (u UndoTable) readSavedTables(ctx context.Context, c *catalog) (tables []sa
 		tables = append(tables, rows)
 	}
 	return tables, nil
+}
+
+// LostRowsHint follows a message about saved rows that PostgreSQL has emptied.
+const LostRowsHint = "They were unlogged, because of a publication. A backup may have the old values: /db restore."
+
+// checkNotLost returns an *ops.Error if the table of a row fix or a series had rows, and has none now.
+func (u UndoTable) checkNotLost(ctx context.Context, tx *pgx.Conn) error {
+	var isLost bool
+	const lostSQL = `SELECT relpersistence = 'u' AND NOT EXISTS (TABLE %s)
+		FROM pg_catalog.pg_class WHERE oid = $1::regclass`
+	err := tx.QueryRow(ctx, connect.MarkOwnQuery(fmt.Sprintf(lostSQL, u)), u.String()).Scan(&isLost)
+	if err != nil || !isLost {
+		return err
+	}
+
+	layout, err := u.readLayout(ctx, tx)
+	if err != nil || len(layout.Tables) == 0 {
+		return err
+	}
+	message := fmt.Sprintf("A crash or failover has lost the saved rows of #%d.", u.Request)
+	return &ops.Error{Message: message, Hint: LostRowsHint}
 }
 
 // matchSavedTable returns an *ops.Error if the table is gone or has another key, or if a column is unclear.

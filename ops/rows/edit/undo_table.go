@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/pg/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/pg/publication"
 )
 
 const (
@@ -38,6 +39,11 @@ func (u UndoTable) tableName() string {
 }
 
 func (u UndoTable) String() string { return pgx.Identifier{undoSchema, u.tableName()}.Sanitize() }
+
+// nameFinalTable returns the name that the table which stays has during the change.
+func (u UndoTable) nameFinalTable() string {
+	return pgx.Identifier{undoSchema, "final_" + u.tableName()}.Sanitize()
+}
 
 type ChangeResult struct {
 	Rows           int64           // without those that triggers have changed
@@ -84,7 +90,12 @@ func (u UndoTable) recordChange(result *ChangeResult, change func(context.Contex
 	return func(ctx context.Context, tx *pgx.Conn) error {
 		*result = ChangeResult{} // the caller repeats the transaction after a lock timeout
 
-		if err := connect.ExecScript(ctx, tx, fmt.Sprintf(createWorkTableSQL, u), exactTextSQL); err != nil {
+		err := connect.ExecScript(ctx, tx,
+			fmt.Sprintf(createWorkTableSQL, u), fmt.Sprintf(createUndoTableSQL, u.nameFinalTable()), exactTextSQL)
+		if err != nil {
+			return err
+		}
+		if _, err := publication.ExcludeTable(ctx, tx, u.nameFinalTable()); err != nil {
 			return err
 		}
 
@@ -156,7 +167,7 @@ func (u UndoTable) keepDifferences(ctx context.Context, c *catalog, maxBytes int
 	wholeRows := pgx.Identifier{undoSchema, wholeRowsName}.Sanitize()
 	err = connect.ExecScript(ctx, c.conn,
 		fmt.Sprintf("ALTER TABLE %s RENAME TO %s", u, wholeRowsName),
-		fmt.Sprintf(createUndoTableSQL, u))
+		fmt.Sprintf("ALTER TABLE %s RENAME TO %s", u.nameFinalTable(), u.tableName()))
 	if err != nil {
 		return err
 	}

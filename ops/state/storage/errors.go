@@ -18,6 +18,7 @@ import (
 var (
 	errPooler       = errors.New("the connection goes through a pooler")
 	errSchemaLocked = errors.New("another process holds the lock of the schema")
+	errPublished    = errors.New("a publication would get the new tables")
 	errNewerSchema  = errors.New("the schema is of a newer version that this one cannot use")
 )
 
@@ -79,6 +80,9 @@ func explainError(err error) error {
 		return explain("is locked by another dbbot that is upgrading it", "Check the sessions of dbbot in pg_stat_activity.")
 	case errors.Is(err, errPooler):
 		return explain(poolerMessage, poolerHint)
+	case errors.Is(err, errPublished):
+		return explain("has a publication of all tables, whose subscribers would stop at dbbot's tables",
+			"Set state.url to a database without one.")
 	case errors.Is(err, errNewerSchema):
 		return explain("belongs to a newer version of dbbot",
 			"Start the newer version here, or put back the copy from before the upgrade.")

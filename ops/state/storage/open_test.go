@@ -19,6 +19,18 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
+func TestStateIsNotCreatedWhereSubscribersWouldStop(t *testing.T) {
+	t.Parallel()
+	databaseURL := clustertest.NewDatabase(t)
+	clustertest.Exec(t, databaseURL, "CREATE PUBLICATION everything FOR ALL TABLES")
+
+	_, err := Open(t.Context(), Options{URL: ops.Secret(databaseURL), AuditKey: newAuditKey(t)})
+	published := clustertest.QueryText(t, databaseURL, "SELECT count(*)::text FROM pg_publication_tables")
+	if !errors.Is(err, errPublished) || published != "0" {
+		t.Errorf("got %v and %s published tables, want a refusal and none", err, published)
+	}
+}
+
 // Instances that start at the same time on an empty database create its tables once. A later start finds nothing to do.
 func TestConcurrentStateDatabaseOpenCreatesSchemaOnce(t *testing.T) {
 	t.Parallel()

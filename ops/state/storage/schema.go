@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/pg/publication"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -77,13 +78,27 @@ func createSchemaAndVersionTable(ctx context.Context, tx pgx.Tx) error {
 		var exists bool
 		err := tx.QueryRow(ctx, "SELECT "+object.findSQL+" IS NOT NULL").Scan(&exists)
 		if err == nil && !exists {
-			_, err = tx.Exec(ctx, object.createSQL)
+			err = createUnlessPublished(ctx, tx, object.createSQL)
 		}
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// createUnlessPublished refuses a database whose subscribers would stop at these tables. They cannot be unlogged,
+// because a crash must not lose the audit log.
+func createUnlessPublished(ctx context.Context, tx pgx.Tx, createSQL string) error {
+	var name string
+	if err := tx.QueryRow(ctx, "SELECT "+publication.FindSQL("dbbot")).Scan(&name); err != nil {
+		return err
+	}
+	if name != "" {
+		return errPublished
+	}
+	_, err := tx.Exec(ctx, createSQL)
+	return err
 }
 
 // migrateSchema applies the missing files of schema/*.sql, either all or none. It refuses a newer schema.

@@ -10,7 +10,8 @@ SELECT json_build_object(
   'crashed', (SELECT age FROM crash),
   'emptied', CASE WHEN (SELECT age FROM crash) < 86400 AND NOT pg_is_in_recovery() THEN (
     SELECT json_build_object('count', count(*), 'first', (array_agg(oid::regclass::text ORDER BY oid))[:10])
-    FROM pg_class WHERE relpersistence = 'u' AND relkind = 'r') END,
+    FROM pg_class WHERE relpersistence = 'u' AND relkind = 'r'
+      AND relnamespace IS DISTINCT FROM to_regnamespace('dbbot_migrations')) END,
   'replica', pg_is_in_recovery(),
   'host', CASE
     WHEN to_regrole('rds_superuser') IS NOT NULL THEN 'Amazon RDS'
