@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/pg/connect"
 	"github.com/dbbot/dbbot/ops/pg/script"
 	"github.com/dbbot/dbbot/ops/rows/edit"
@@ -57,12 +58,14 @@ func (r *Reverse) PreviewRows(
 
 	endsAt := time.Now().Add(previewTimeout)
 	writes := readWrites(file)
+	size := edit.NewSizeLimit(r.listSavedColumns())
 	for _, i := range r.SavedStatements {
-		found, err := previewStatement(ctx, database.Conn, settingsSQL, file.Script.Statements[i], endsAt)
+		found, err := previewStatement(ctx, database.Conn, settingsSQL, file.Script.Statements[i], endsAt, size)
 		switch {
 		case errors.Is(err, edit.ErrTooManyRows):
 			write, _ := writes.findPlainWrite(i)
 			r.stopSavingStatement(i)
+			r.LargeStatements = append(r.LargeStatements, i)
 			r.copyWhole(func(t SavedTable) bool { return isOfTable(write, t.Name) })
 		case database.Conn.IsClosed():
 			return nil, err
@@ -74,8 +77,20 @@ func (r *Reverse) PreviewRows(
 	return r, nil
 }
 
+// listSavedColumns returns the columns that the saver copies, by their tables.
+func (r *Reverse) listSavedColumns() map[string][]string {
+	columns := map[string][]string{}
+	for _, t := range r.Tables {
+		for _, c := range ops.Filter(t.Columns, t.copiesColumn) {
+			columns[t.Name] = append(columns[t.Name], ops.UnquoteName(c.Name))
+		}
+	}
+	return columns
+}
+
 func previewStatement(
 	ctx context.Context, conn *pgx.Conn, settingsSQL string, statement script.Statement, endsAt time.Time,
+	size edit.SizeLimit,
 ) (edit.FoundRows, error) {
 	defer connect.DiscardTransaction(ctx, conn)
 
@@ -89,7 +104,7 @@ func previewStatement(
 	if err != nil {
 		return nil, err
 	}
-	return toRowStatement(statement).PreviewRows(ctx, conn)
+	return toRowStatement(statement).PreviewRows(ctx, conn, size)
 }
 
 func (r *Reverse) copyWhole(isChosen func(SavedTable) bool) {

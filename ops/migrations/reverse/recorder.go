@@ -27,8 +27,14 @@ const (
 const (
 	// maxRepeats is how often a file runs again because other rows began to match a statement after their saving.
 	maxRepeats = 3
-	// maxTimeForLateCopy is the longest attempt whose last repeat may copy its tables, which no card has announced.
-	maxTimeForLateCopy = time.Second
+	// maxCheapAttempt is the longest attempt that is simply repeated. After a longer one, the next attempt copies the
+	// tables if it may, because the application would probably write again meanwhile.
+	maxCheapAttempt = 250 * time.Millisecond
+
+	// No card has announced the lock of such a copy. So these limit the statements that change the table, and the rest
+	// of the file.
+	maxOwnWorkForLateCopy   = 10 * time.Second
+	maxOtherWorkForLateCopy = time.Second
 )
 
 var errRepeat = errors.New("a statement has changed rows that were not saved")
@@ -43,10 +49,24 @@ type Recorder struct {
 	isChecked bool // the file has changed the objects as in the copy
 	attempts  int  // that have locked tables
 	repeats   int
-	startedAt time.Time // of the current attempt
-	isSaving  bool      // in the current attempt
-	failure   error     // why the reverse is not kept
+	times     attemptTimes
+	isSaving  bool  // in the current attempt
+	failure   error // why the reverse is not kept
 	isKept    bool
+
+	maxCheapAttempt time.Duration // replaces the constant in tests
+}
+
+// attemptTimes says where the time of the current attempt has gone, between BeginSaving and FinishSaving.
+type attemptTimes struct {
+	startedAt, statementStartedAt time.Time
+	total                         time.Duration
+	byTable                       map[string]time.Duration // of the statements that change a table, with their saving
+}
+
+func (a attemptTimes) forbidsLateCopy(t SavedTable) bool {
+	own := a.byTable[t.Name]
+	return own >= maxOwnWorkForLateCopy || a.total-own >= maxOtherWorkForLateCopy
 }
 
 // NewRecorders returns a recorder for each reverse of the set, and nil for the other steps.
@@ -94,7 +114,6 @@ func explainDifference(key string) error {
 
 // BeginSaving runs before the file's statements. It returns an error only if the attempt must be repeated.
 func (r *Recorder) BeginSaving(ctx context.Context, tx *pgx.Conn, resetSQL string) error {
-	r.startedAt = time.Now()
 	copied := r.ListCopiedTables()
 	if len(copied) > 0 {
 		r.attempts++
@@ -114,6 +133,7 @@ func (r *Recorder) BeginSaving(ctx context.Context, tx *pgx.Conn, resetSQL strin
 	}
 	err := r.runUnderSavepoint(ctx, tx, resetSQL, r.begin)
 	r.isSaving = err == nil && r.failure == nil
+	r.times = attemptTimes{startedAt: time.Now(), byTable: map[string]time.Duration{}}
 	return cmp.Or(err, r.keepPromise(ctx, false))
 }
 
@@ -121,6 +141,7 @@ func (r *Recorder) BeginSaving(ctx context.Context, tx *pgx.Conn, resetSQL strin
 func (r *Recorder) BeforeStatement(
 	ctx context.Context, tx *pgx.Conn, resetSQL string, index int, statement script.Statement,
 ) error {
+	r.times.statementStartedAt = time.Now()
 	if r.failure == nil && r.copiesBefore(index) {
 		if err := r.runUnderSavepoint(ctx, tx, resetSQL, r.copyTables); err != nil {
 			return err
@@ -140,7 +161,12 @@ func (r *Recorder) BeforeStatement(
 
 // AfterStatement follows each of ListWatchedStatements.
 func (r *Recorder) AfterStatement(ctx context.Context, tx *pgx.Conn) error {
-	return r.countSavedWrites(ctx, tx)
+	changed := ops.Filter(r.Tables, func(t SavedTable) bool { return r.found.HasTable(r.findOID(t)) })
+	err := r.countSavedWrites(ctx, tx)
+	for _, t := range changed {
+		r.times.byTable[t.Name] += time.Since(r.times.statementStartedAt)
+	}
+	return err
 }
 
 // WantsRepeat reports whether an attempt that has ended with this error should be repeated at once.
@@ -159,8 +185,9 @@ func (r *Recorder) prepareRepeat() bool {
 	}
 
 	r.repeats++
-	isBrief := time.Since(r.startedAt) < maxTimeForLateCopy
-	if r.repeats == maxRepeats && isBrief && checkCopiedBytes(append(missed, r.ListCopiedTables()...)) == nil {
+	needsCopy := r.repeats == maxRepeats || r.times.total > cmp.Or(r.maxCheapAttempt, maxCheapAttempt)
+	isBrief := !slices.ContainsFunc(missed, r.times.forbidsLateCopy)
+	if needsCopy && isBrief && checkCopiedBytes(append(missed, r.ListCopiedTables()...)) == nil {
 		r.copyWhole(isMissed)
 	}
 	r.failure = nil
@@ -191,6 +218,7 @@ func (r *Recorder) FinishSaving(ctx context.Context, tx *pgx.Conn, resetSQL stri
 	if err := connect.ExecScript(ctx, tx, runDeferredSQL, resetSQL); err != nil {
 		return err
 	}
+	r.times.total = time.Since(r.times.startedAt)
 	if err := r.runUnderSavepoint(ctx, tx, resetSQL, r.finish); err != nil {
 		return err
 	}

@@ -54,6 +54,9 @@ type Reverse struct {
 	MayExceedRows bool          // it could not count the rows that a statement changes in a large table
 	SavingTime    time.Duration // an estimate of what the saving adds to the transaction
 
+	// LargeStatements change so many rows that the saver copies their tables. Only the review reads them.
+	LargeStatements []int `json:"-"`
+
 	ChangedKeys   []string          // of the objects that the file changes
 	AddedKeys     []string          // of the objects that the file creates, with their parts
 	CreatedKeys   []string          // of the objects that the reverse creates or replaces, which count with their parts

@@ -24,8 +24,6 @@ import (
 const (
 	// addedLockTimeout is short, because other writers queue behind a lock that the file itself would not need.
 	addedLockTimeout = "500ms"
-	// maxFoundBytes limits the rows that the statements of one file save of a table.
-	maxFoundBytes = 256 << 20
 	// maxSearchedBytes limits the tables that the saver reads to find the file's new rows.
 	maxSearchedBytes = 2 << 30
 )
@@ -164,8 +162,9 @@ func checkCopiedBytes(tables []SavedTable) error {
 			ops.Bytes(bytes), DescribeTables(tables), ops.Bytes(MaxSavedBytes))
 	}
 	return newReason("It changes values in %v of %s, and dbbot saves up to %v. "+
-		"In a larger table, it saves only a plain UPDATE or DELETE of up to %s.",
-		ops.Bytes(bytes), DescribeTables(tables), ops.Bytes(MaxSavedBytes), FormatRowLimit())
+		"In a larger table, it saves only a plain UPDATE or DELETE of up to %s and %v.",
+		ops.Bytes(bytes), DescribeTables(tables), ops.Bytes(MaxSavedBytes), FormatRowLimit(),
+		ops.Bytes(edit.MaxUndoBytes))
 }
 
 // FormatRowLimit says how many rows of one statement dbbot saves.
@@ -293,10 +292,10 @@ func (s *saver) saveStatement(ctx context.Context, tx *pgx.Conn, statement scrip
 	var bytes int64
 	var batch pgx.Batch
 	checkSize := func(row pgx.Row) error {
-		if err := row.Scan(&bytes); err != nil || bytes <= maxFoundBytes {
+		if err := row.Scan(&bytes); err != nil || bytes <= edit.MaxUndoBytes {
 			return err
 		}
-		return newReason("The rows that it changes are larger than %v.", ops.Bytes(maxFoundBytes))
+		return newReason("The rows that it changes are larger than %v.", ops.Bytes(edit.MaxUndoBytes))
 	}
 	for i, t := range s.Tables {
 		if addresses := s.found.FormatAddresses(s.findOID(t)); addresses != "" && !t.IsCopied() {

@@ -3,6 +3,7 @@ package reverse_test
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
@@ -112,6 +113,7 @@ func TestFileRunsAgainIfOtherRowsMatchAfterTheSaving(t *testing.T) {
 
 		remaining := swaps
 		s.afterSaving = func() {
+			s.recorders[0].SetMaxCheapAttempt(time.Hour)
 			if remaining > 0 {
 				remaining--
 				s.write("UPDATE notes SET reply_to = reply_to + 1 WHERE id = 2")
@@ -138,4 +140,45 @@ func TestSeedFileWithManyStatementsCopiesItsTable(t *testing.T) {
 	}
 	s.undo(nil)
 	s.expectTwin()
+}
+
+// The application inserts a row in each attempt, and an attempt is not cheap. Only the table's copy ends that.
+func TestUpdateBesideSteadyInsertsKeepsItsUndo(t *testing.T) {
+	t.Parallel()
+	testkit.SkipIfShort(t)
+	s := newShop(t, "")
+	set := s.rehearse("UPDATE orders SET total = total + 1 + length(pg_sleep(CASE id WHEN 1 THEN 1.1 ELSE 0 END)::text)")
+
+	inserts := 0
+	s.afterSaving = func() {
+		if len(s.recorders[0].ListCopiedTables()) == 0 { // otherwise the insert would wait for the file
+			inserts++
+			s.write("INSERT INTO orders (customer_id, total) VALUES (1, 1)")
+		}
+	}
+	if reason := s.apply(set); reason != "" || inserts != 1 {
+		t.Fatalf("reason = %q after %d attempts without a copy, want an undo after one", reason, inserts)
+	}
+	s.undo(nil)
+	s.expectTwin()
+}
+
+func TestUndoIsRefusedIfCrashHasEmptiedUnloggedValues(t *testing.T) {
+	t.Parallel()
+	testkit.SkipIfShort(t)
+	s := newShop(t, "")
+	s.execAsSuperuser("CREATE PUBLICATION everything FOR ALL TABLES")
+	s.migrate("UPDATE orders SET total = 0 WHERE id = 1")
+
+	const publishedSQL = "SELECT count(*)::text FROM pg_publication_tables WHERE schemaname = 'dbbot_migrations'"
+	if published := clustertest.QueryText(t, s.url, publishedSQL); published != "0" {
+		t.Errorf("%s of dbbot's tables are published", published)
+	}
+	_, err := s.readSince()
+	testkit.FailOnError(t, err)
+
+	clustertest.Exec(t, s.url, "TRUNCATE "+s.listReversesNewestFirst()[0].UndoTable) // like the recovery
+	if _, err := s.readSince(); err == nil || !strings.Contains(err.Error(), "A crash or failover has lost") {
+		t.Errorf("got %v, want the loss of the saved values", err)
+	}
 }

@@ -38,11 +38,21 @@ func (l locatedRows) listUnchangedRows(ctx context.Context, tx *pgx.Conn) ([]uin
 type FoundRows []locatedRows
 
 // PreviewRows finds the rows without a lock. It returns an *ops.Error if dbbot could not save them.
-func (s Statement) PreviewRows(ctx context.Context, tx *pgx.Conn) (FoundRows, error) {
+func (s Statement) PreviewRows(ctx context.Context, tx *pgx.Conn, size SizeLimit) (FoundRows, error) {
 	if err := s.split().checkCondition(ctx, tx); err != nil {
 		return nil, err
 	}
-	return s.findRows(ctx, newCatalog(tx, MaxRows))
+	found, err := s.findRows(ctx, newCatalog(tx, MaxRows))
+	if err != nil {
+		return nil, err
+	}
+
+	for _, rows := range found {
+		if err := size.addRows(ctx, tx, rows); err != nil {
+			return nil, err
+		}
+	}
+	return found, nil
 }
 
 // LockRows finds and locks the rows of a statement that ListWrittenTables has accepted.
@@ -67,6 +77,11 @@ func (s Statement) findRows(ctx context.Context, c *catalog) (found FoundRows, _
 		found = append(found, rows)
 	}
 	return found, nil
+}
+
+// HasTable reports whether some of the rows belong to a table.
+func (f FoundRows) HasTable(table uint32) bool {
+	return slices.ContainsFunc(f, func(rows locatedRows) bool { return slices.Contains(rows.table.Parts, table) })
 }
 
 // FormatAddresses returns the rows of a table as the text of an array of tid, or "" if there are none.

@@ -155,10 +155,12 @@ func (c *catalog) lockSQL(t *table, columns []string) string {
 // ErrTooManyRows is the cause if dbbot cannot save all rows of a change.
 var ErrTooManyRows = errors.New("too many rows")
 
+const tooManyRowsHint = "Change fewer rows at a time. One UPDATE or DELETE on its own can change more, in batches."
+
 func tooManyRowsError(limit int) error {
 	return &ops.Error{
 		Message: fmt.Sprintf("This affects more than %s, the most that dbbot can undo.", ops.FormatCount(limit, "row")),
-		Hint:    "Change fewer rows at a time. One UPDATE or DELETE on its own can change more, in batches.",
+		Hint:    tooManyRowsHint,
 		Cause:   ErrTooManyRows,
 	}
 }

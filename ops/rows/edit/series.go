@@ -169,7 +169,7 @@ func (u UndoTable) RunInSeries(series UndoTable, limits SeriesLimits, statements
 		if err := series.checkOneKeyPerRow(ctx, c); err != nil {
 			return err
 		}
-		if err := series.checkSize(ctx, tx, maxUndoBytes); err != nil {
+		if err := series.checkSize(ctx, tx, MaxUndoBytes); err != nil {
 			return err
 		}
 		return setReaders(ctx, tx, series.String(), ops.Map(changed, func(t ChangedTable) string { return t.Table }))

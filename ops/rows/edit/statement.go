@@ -30,6 +30,7 @@ type Statement struct {
 type StatementEffect struct {
 	Table             string
 	Rows              int64
+	SavedBytes        int64              // an estimate; 0 for an INSERT
 	SampleKeys        []string           // of the first rows
 	ReferencingTables []ReferencingTable // rows of these tables change too
 	Triggers          []string           // names of the triggers that run
@@ -64,7 +65,8 @@ func (s Statements) PreviewEffects(ctx context.Context, tx *pgx.Conn) (effects [
 		return nil, err
 	}
 
-	c, rows := newCatalog(tx, MaxRows), int64(0)
+	c := newCatalog(tx, MaxRows)
+	var rows, bytes int64
 	for _, statement := range s {
 		preview := statement.previewUpdateOrDelete
 		if statement.Node.GetInsertStmt() != nil {
@@ -78,6 +80,10 @@ func (s Statements) PreviewEffects(ctx context.Context, tx *pgx.Conn) (effects [
 		effects, rows = append(effects, effect), rows+effect.TotalRows()
 		if rows > MaxRows {
 			return nil, tooManyRowsError(MaxRows)
+		}
+		bytes += effect.SavedBytes
+		if err := checkEstimatedBytes(bytes); err != nil {
+			return nil, err
 		}
 
 		// EXPLAIN finds errors that PostgreSQL reports before it runs a statement.
@@ -112,6 +118,10 @@ func (s Statement) previewUpdateOrDelete(ctx context.Context, c *catalog) (effec
 		return effect, err
 	}
 	if err := changes.checkNotReferenced(effect.TriggerEffect); err != nil {
+		return effect, err
+	}
+
+	if effect.SavedBytes, err = parts.estimateSavedBytes(ctx, c.conn, changes); err != nil {
 		return effect, err
 	}
 

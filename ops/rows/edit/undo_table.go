@@ -17,8 +17,9 @@ import (
 const (
 	// UndoTTL is how long dbbot keeps saved rows.
 	UndoTTL = 7 * 24 * time.Hour
-	// maxUndoBytes limits the saved rows of one request. A restore of very many rows may use maxUndoBytesPerRow for each instead.
-	maxUndoBytes       = 256 << 20
+	// MaxUndoBytes limits the saved rows of one request, and those of one table in a migration. A restore of very many
+	// rows may use maxUndoBytesPerRow for each instead.
+	MaxUndoBytes       = 256 << 20
 	maxUndoBytesPerRow = 1 << 10
 
 	undoSchema, undoTablePrefix = ownership.RecordSchema, ownership.UndoTablePrefix
@@ -106,7 +107,7 @@ func (u UndoTable) recordChange(result *ChangeResult, change func(context.Contex
 		if err := change(ctx, c); err != nil {
 			return err
 		}
-		return u.keepDifferences(ctx, c, max(maxUndoBytes, result.Rows*maxUndoBytesPerRow))
+		return u.keepDifferences(ctx, c, max(MaxUndoBytes, result.Rows*maxUndoBytesPerRow))
 	}
 }
 

@@ -13,6 +13,8 @@ type Saving struct {
 	Locks     []locking.Lock
 	Statement int // the locks precede it
 	Duration  time.Duration
+
+	LargeStatements []int // they are the reason for the locks on their tables
 }
 
 // listAwaitedLocks omits the tables for which nobody would wait. The schema is the one before the file.
@@ -32,7 +34,7 @@ func (s Saving) addToWork(work []StatementWork, locks []locking.Lock) {
 
 	first := &work[s.Statement]
 	for _, lock := range locks {
-		if isSlowUntilLocked(work[s.Statement:], lock) {
+		if s.isSlowUntilLocked(work, lock) {
 			first.OutlastedCopy = lock.Relation
 			return
 		}
@@ -46,11 +48,17 @@ func (s Saving) addToWork(work []StatementWork, locks []locking.Lock) {
 }
 
 // isSlowUntilLocked reports whether slow or untimed work precedes the file's own lock of that strength, or its commit.
-func isSlowUntilLocked(work []StatementWork, lock locking.Lock) bool {
+// A large statement does not count for its own table, since it cannot move to another file.
+func (s Saving) isSlowUntilLocked(work []StatementWork, lock locking.Lock) bool {
+	writeLock := locking.Lock{Relation: lock.Relation, Mode: locking.RowExclusive}
 	var duration time.Duration
-	for _, w := range work {
+	for i := s.Statement; i < len(work); i++ {
+		w := work[i]
 		if slices.ContainsFunc(w.Locks, lock.IsCoveredBy) {
 			break
+		}
+		if slices.Contains(s.LargeStatements, i) && slices.ContainsFunc(w.Locks, writeLock.IsCoveredBy) {
+			continue
 		}
 		duration += w.Duration
 		if w.MayTakeLonger || duration >= MinWarningWait {

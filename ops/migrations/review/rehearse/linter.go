@@ -46,7 +46,12 @@ func describeSaving(r *reverse.Reverse) lint.Saving {
 		}
 		return locking.Lock{Relation: t.FormatKey(), Mode: locking.Exclusive}
 	})
-	return lint.Saving{Locks: locks, Statement: r.FindCopyStatement(), Duration: r.SavingTime}
+	return lint.Saving{
+		Locks:           locks,
+		Statement:       r.FindCopyStatement(),
+		Duration:        r.SavingTime,
+		LargeStatements: r.LargeStatements,
+	}
 }
 
 // DropSlowSavings removes the reverses whose copies would keep others waiting for slow work, as the linter has found.
