@@ -24,8 +24,12 @@ func (b *Bot) buildRequestCard(ctx context.Context, m storage.Message, r approva
 		facts.Approvers = b.people.listMembers(ctx, r.RequiredApprovals.Groups, r.Requester.User)
 		facts.Shortage = b.describeDeactivatedApprovers(ctx, r)
 	}
+	facts.WaitsForBatches = b.waitsForBatches(ctx, r)
 
 	view := requests.CardView(r, facts)
+	if facts.WaitsForBatches {
+		view.Buttons = append(view.Buttons, answer.Button{Name: answer.CancelBatches, Style: answer.Danger})
+	}
 	buttons := removeButton(slices.Concat(offerAgainButtons(m, r), cardButtons(r), view.Buttons), answer.WholePlan)
 	view.Buttons = append(buttons, answer.Button{Name: answer.WholePlan}) // every card has it, as its last button
 	if r.State == approval.Pending {

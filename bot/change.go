@@ -280,6 +280,10 @@ func (c *changeRequest) buildRequest(
 		planned.View.BuildWarnings = warnings
 		q.PlanView = EncodeView(planned.View)
 	}
+	if batches := c.bot.describeUnfinishedBatches(c.ctx, q); batches != nil {
+		planned.View = requests.WithFirstSection(planned.View, *batches)
+		q.PlanView = EncodeView(planned.View)
+	}
 	if attempt := c.describeLastAttempt(q); attempt != nil {
 		q.PlanView = EncodeView(requests.WithFirstSection(planned.View, *attempt))
 	}

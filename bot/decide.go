@@ -49,6 +49,7 @@ var decisionButtons = []decisionButton{
 	},
 	{name: answer.Cancel, action: "cancel", apply: cancelRun},
 	{name: answer.EndSeries, action: "cancel", apply: cancelRun},
+	{name: answer.CancelBatches, action: "cancel", apply: cancelRun},
 }
 
 func cancelRun(q approval.Request, v approval.Voter, _ string, now time.Time) (approval.Transition, error) {
@@ -165,6 +166,7 @@ func (i *interaction) decideRequest(press approval.ButtonPress, d decisionButton
 	people := i.bot.people.fetchPeople(i.ctx, i.who) // people.go
 	person := people.persons[i.who]
 	press.PersonName, press.Button = person.Name, d.name
+	press.IsForAwaited = d.name == answer.CancelBatches
 	var approverGroups, requesterGroups []string
 	var plan planCheck
 	wayToProceedAlone := ""

@@ -217,6 +217,9 @@ func (b *Bot) RunRequest(ctx context.Context, q approval.Request, progress func(
 	view, err := catchPanicWithResult(log, func() (answer.View, error) {
 		return call.Change.Run(ctx, q, q.Plan, progress) // for migrations: commands/migrations/run.go
 	})
+	if err == nil && view.Short != nil {
+		view.AddResults(b.describeUnfinishedBatches(ctx, q))
+	}
 	b.endSeriesAtLimit(ctx, q.SeriesID(), err)
 	b.updateUndoneCards(ctx, q, view.Undone)
 	result := b.determineRunResult(ctx, q, view, err)

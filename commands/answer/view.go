@@ -49,6 +49,8 @@ type View struct {
 	BuildWarnings BuildWarnings `json:",omitempty"`
 	// Scope is, in a plan, what the audit log names. Messages do not show it.
 	Scope ops.ChangeScope `json:",omitzero"`
+	// Columns decide, in a plan, for which batches it waits. Messages do not show them.
+	Columns ops.ColumnUse `json:",omitzero"`
 
 	isDetails bool // Severity is the verdict of an answer whose short answer is left out
 	// ValueQueries are, in a plan, the queries for the values that change. Show plan runs them for people who may query.
@@ -227,6 +229,8 @@ const (
 	Retry      = "Retry"       // requests the same again after a failure
 	AskAgain   = "Request it"  // requests what an answer recommends, or again what never ran
 	WholePlan  = "Show plan"   // shows what the card leaves out, only to the person who presses it
+
+	CancelBatches = "Cancel batches" // cancels the request for which this one waits
 )
 
 // RefreshAndShareButtons are the buttons of most questions. Sharing needs a confirmation, because the channel may have guests,

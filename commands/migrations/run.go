@@ -106,6 +106,8 @@ func (m migrationChange) planAndRehearseMigration(ctx context.Context, wanted wa
 	if !a.undo.keepsHistory {
 		view.Scope = newStepScope(a.steps)
 	}
+	view.Scope.Tables = a.listReturningTables()
+	view.Columns.Changed = a.listChangedColumns()
 	view.Buttons = a.endLockHolderButtons(command.UnrestrictedAsker)
 	if commit := commitLink(a.Set.Commit); commit != nil {
 		view.Commit = commit[0]

@@ -23,6 +23,8 @@ type CardFacts struct {
 
 	Undos    []answer.Text // who has undone migrations of the request
 	IsUndone bool          // all of them
+
+	WaitsForBatches bool
 }
 
 // CardView builds the card of a request from the short forms of its plan and its outcome. The card adds the requester,
@@ -223,7 +225,11 @@ func (s storedViews) buildOpenCard(facts CardFacts) answer.View {
 		if r.FailedCheck() != "" {
 			severity = ops.Warning
 		}
-		card.AddParagraph(severity, describeStart(r))
+		start := describeStart(r)
+		if facts.WaitsForBatches {
+			start = describeWaitForBatches(r)
+		}
+		card.AddParagraph(severity, start)
 	}
 
 	if r.State == approval.Pending && runsSQL(r) {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 	"github.com/dbbot/dbbot/ops/rules/audit"
@@ -25,8 +26,8 @@ type Tools struct {
 
 // RequestReader reads stored requests. It returns an *ops.Error if people can do something about the problem.
 type RequestReader interface {
+	Lister
 	FindRequest(ctx context.Context, id approval.RequestID) (approval.Request, error)
-	ListRequests(ctx context.Context, f approval.Filter) ([]approval.Request, error)
 	// ReadCardLinks returns the links to the requests' cards. Requests without a card have none.
 	ReadCardLinks(ctx context.Context, ids []approval.RequestID) (map[approval.RequestID]string, error)
 }
@@ -51,4 +52,27 @@ type AuditReader interface {
 type AuditExporter interface {
 	ExportAudit(ctx context.Context, w io.Writer, start, end time.Time) (audit.ExportSignature, error)
 	RecordAuditEntry(ctx context.Context, entry audit.Entry) error
+}
+
+// Lister returns one page of requests.
+type Lister interface {
+	ListRequests(ctx context.Context, f approval.Filter) ([]approval.Request, error)
+}
+
+// ListAll returns every request that matches the filter, newest first. Without a reader, there are none.
+func ListAll(ctx context.Context, reader Lister, filter approval.Filter) ([]approval.Request, error) {
+	if reader == nil {
+		return nil, nil
+	}
+
+	var all []approval.Request
+	filter.Limit = command.MaxSearchedRequests
+	for {
+		page, err := reader.ListRequests(ctx, filter)
+		all = append(all, page...)
+		if err != nil || len(page) < filter.Limit {
+			return all, err
+		}
+		filter.Before = page[len(page)-1].ID
+	}
 }

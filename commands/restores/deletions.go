@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
@@ -36,11 +35,12 @@ type rowPlan struct {
 	} `json:"batches"`
 }
 
-// ListDeletions returns the deletions since a time, the oldest first. reader may be nil.
-func ListDeletions(
+// ListRunsSince returns the requests for /db run that may have had an effect since a time, and that nobody has undone.
+// The oldest comes first. reader may be nil.
+func ListRunsSince(
 	ctx context.Context, reader requests.RequestReader, database string, since time.Time,
-) (deletions []Deletion, _ error) {
-	// A run in batches also deletes rows while it runs, and if it fails.
+) (standing []approval.Request, _ error) {
+	// A run in batches also changes rows while it runs, and if it fails.
 	running, err := listRequests(ctx, reader, command.RunInfo, database, time.Time{}, approval.Running)
 	if err != nil {
 		return nil, err
@@ -69,10 +69,16 @@ func ListDeletions(
 	}
 
 	for _, run := range slices.Backward(append(running, runs...)) {
-		if !undoneAt[run.ID].IsZero() || undoneAt[run.SeriesID()].After(run.EndedAt) {
-			continue
+		if undoneAt[run.ID].IsZero() && !undoneAt[run.SeriesID()].After(run.EndedAt) {
+			standing = append(standing, run)
 		}
+	}
+	return standing, nil
+}
 
+// SelectDeletions takes the result of ListRunsSince.
+func SelectDeletions(runs []approval.Request) (deletions []Deletion, _ error) {
+	for _, run := range runs {
 		deletion, mayHaveDeleted, err := readDeletion(run)
 		if err != nil {
 			return nil, err
@@ -122,26 +128,13 @@ func listFinishedRequests(
 func listRequests(
 	ctx context.Context, reader requests.RequestReader, about command.CommandInfo, database string, since time.Time,
 	states ...approval.State,
-) (all []approval.Request, _ error) {
-	if reader == nil {
-		return nil, nil
-	}
-
-	filter := approval.Filter{
+) ([]approval.Request, error) {
+	return requests.ListAll(ctx, reader, approval.Filter{
 		States:    states,
 		Command:   about.Path,
 		Databases: []string{database},
 		Since:     since,
-		Limit:     200,
-	}
-	for {
-		page, err := reader.ListRequests(ctx, filter)
-		all = append(all, page...)
-		if err != nil || len(page) < filter.Limit {
-			return all, err
-		}
-		filter.Before = page[len(page)-1].ID
-	}
+	})
 }
 
 // FindTime returns the time of the copy's data, by the request that has made it. It is zero if there is none.
@@ -163,34 +156,6 @@ func (t TemporaryCopy) FindTime(ctx context.Context, reader requests.RequestRead
 		}
 	}
 	return time.Time{}, nil
-}
-
-// listReturningDeletions returns the requests whose deleted rows return if the whole database goes back to a time.
-func (t Tools) listReturningDeletions(
-	ctx context.Context, database string, since time.Time,
-) (ids []approval.RequestID, _ error) {
-	deletions, err := ListDeletions(ctx, t.Requests, database, since)
-	for _, deletion := range deletions {
-		if deletion.HasDelete {
-			ids = append(ids, deletion.Request)
-		}
-	}
-	return ids, err
-}
-
-// ReturningDeletionsSection names the requests whose deleted rows dbbot cannot leave out. It is nil without any.
-func ReturningDeletionsSection(ids []approval.RequestID) *answer.Section {
-	if len(ids) == 0 {
-		return nil
-	}
-
-	const text = "This can bring back rows that %s deleted. If they must stay deleted, repeat %s after the restore."
-	return &answer.Section{
-		ID:       "returning_deletions",
-		Title:    "Deleted on purpose",
-		Severity: ops.Warning,
-		Summary:  answer.Textf(text, NameRequests(ids), ops.Plural(len(ids), "that request", "those requests")),
-	}
 }
 
 // NameRequests returns "requests #3, #7".

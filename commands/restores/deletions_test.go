@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // pagedRequests numbers its requests from 1.
@@ -66,7 +67,9 @@ func TestDeletionsCountUnlessTheyAreUndone(t *testing.T) {
 			[]approval.RequestID{1},
 		},
 	} {
-		found, err := restores.ListDeletions(t.Context(), pagedRequests{all: tt.requests}, "orders", time.Time{})
+		runs, err := restores.ListRunsSince(t.Context(), pagedRequests{all: tt.requests}, "orders", time.Time{})
+		testkit.FailOnError(t, err)
+		found, err := restores.SelectDeletions(runs)
 		got := ops.Map(found, func(d restores.Deletion) approval.RequestID { return d.Request })
 		if err != nil || !slices.Equal(got, tt.want) {
 			t.Errorf("%s: got %v, %v; want %v", name, got, err, tt.want)

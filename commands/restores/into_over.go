@@ -114,15 +114,15 @@ func (t Tools) planRestore(ctx context.Context, wanted wantedRestore) (command.P
 		return command.PlannedChange[RestorePlan]{}, err
 	}
 
-	var deletions []approval.RequestID
+	var erasures Erasures
 	if wanted.replacesLive() {
-		if deletions, err = t.listReturningDeletions(ctx, wanted.target.Database, b.Started); err != nil {
+		if erasures, err = ListErasures(ctx, t.Requests, wanted.target.Database, b.Started); err != nil {
 			return command.PlannedChange[RestorePlan]{}, err
 		}
 	}
 
 	view := restorePlanView(stored, b, preview, exactPoint)
-	view.AddResults(ReturningDeletionsSection(deletions))
+	view.AddResults(erasures.ErasureSections()...)
 	undone := t.addUndoneByBackup(ctx, &view, wanted.target.Database, b, preview)
 	warnIfAfterLoss(stored, &view, b)
 	view.Scope.Tables = wanted.tables
@@ -135,7 +135,7 @@ func (t Tools) planRestore(ctx context.Context, wanted wantedRestore) (command.P
 			Tables:                wanted.tables,
 			RemovedUsers:          preview.CountRemovedUsers(),
 			UndoneMigrations:      undone,
-			Deletions:             deletions,
+			Erasures:              erasures,
 		},
 		View:             view,
 		DatabaseIdentity: approval.IdentifyDatabase(preview.SystemID, preview.NeonTimeline, preview.Name),
@@ -320,7 +320,7 @@ func (t Tools) runRestore(ctx context.Context, request approval.Request, plan Re
 
 	view := restoredView(plan.Alias, result)
 	t.addUndoneByRestore(ctx, &view, plan, replaced)
-	view.AddResults(ReturningDeletionsSection(plan.Deletions))
+	view.AddResults(plan.ErasureSections()...)
 	otherBackups.AddToResult(ctx, &view)
 	return addUndoRestoreSection(view, plan.Alias, result), nil
 }
@@ -346,7 +346,7 @@ func (t Tools) cleanUpAndInspectOrphanedRestore(ctx context.Context, request app
 			view = restoredView(plan.Alias, result)
 		}
 		t.addUndoneByRestore(ctx, &view, plan, t.findHistoriesBefore(ctx, plan.Alias, request))
-		view.AddResults(ReturningDeletionsSection(plan.Deletions))
+		view.AddResults(plan.ErasureSections()...)
 		view = addUndoRestoreSection(view, plan.Alias, result)
 	}
 	return outcome, view.WithNotes(backups.LeftoverNotes(run.Repairs)...), nil

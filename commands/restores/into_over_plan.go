@@ -12,7 +12,6 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/pg/toolhistory"
-	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // RestorePlan is what people approve: which backup is restored, on which server, under which name.
@@ -35,7 +34,7 @@ type RestorePlan struct {
 
 	UndoneMigrations []toolhistory.Change `json:"undone_migrations,omitempty"` // of which the card has warned
 
-	Deletions []approval.RequestID `json:"deletions,omitempty"` // the requests whose deleted rows return
+	Erasures
 }
 
 // approvalCovers reports whether the new plan is the same. It may remove fewer accounts, and undo no migration.
@@ -70,12 +69,12 @@ func describeRestoreDifference(was, is RestorePlan) string {
 		migrations = "The restore would now undo other migrations than the approved plan says."
 	}
 
-	deletions := ""
+	erasures := is.DescribeNewUpdates(was.Erasures)
 	if !slices.Equal(was.Deletions, is.Deletions) {
-		deletions = "The restore would now bring back the deleted rows of other requests than the approved plan says."
+		erasures = "The restore would now bring back the deleted rows of other requests than the approved plan says."
 	}
 
-	return cmp.Or(backups.DescribeOtherBackup(was.ID, is.ID), roles, schema, users, migrations, deletions)
+	return cmp.Or(backups.DescribeOtherBackup(was.ID, is.ID), roles, schema, users, migrations, erasures)
 }
 
 // notRestoredView says that a restore that failed or was cancelled changed nothing. leftovers describe what could not

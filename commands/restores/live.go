@@ -56,13 +56,13 @@ func (t Tools) planRewindLive(ctx context.Context, wanted wantedPoint) (command.
 				"Add backup: {store: …} to the database in dbbot.yml.") + " dbbot then takes a backup first.",
 		}
 	}
-	deletions, err := t.listReturningDeletions(ctx, wanted.Target.Database, point.At)
+	erasures, err := ListErasures(ctx, t.Requests, wanted.Target.Database, point.At)
 	if err != nil {
 		return command.PlannedChange[rewindPlan]{}, err
 	}
 
 	view := rewindPlanView(wanted.Target, past, point)
-	view.AddResults(ReturningDeletionsSection(deletions))
+	view.AddResults(erasures.ErasureSections()...)
 	t.addUndoneByPoint(ctx, &view, wanted.Target.Database, point)
 	t.addSchemaDifferences(ctx, &view, wanted.Target.Database, point)
 	return command.PlannedChange[rewindPlan]{
@@ -150,7 +150,7 @@ func (t Tools) backUpIfNeededAndRewindLive(ctx context.Context, request approval
 	if err != nil {
 		return answer.View{}, err
 	}
-	deletions, err := t.listReturningDeletions(ctx, plan.Alias, plan.Point.At)
+	erasures, err := ListErasures(ctx, t.Requests, plan.Alias, plan.Point.At)
 	if err != nil {
 		return answer.View{}, err
 	}
@@ -179,7 +179,7 @@ func (t Tools) backUpIfNeededAndRewindLive(ctx context.Context, request approval
 	}
 
 	view := plan.rewoundView(retained)
-	view.AddResults(ReturningDeletionsSection(deletions))
+	view.AddResults(erasures.ErasureSections()...)
 	if t.Databases[plan.Alias].Backups != nil {
 		err := t.Restores.RecordRestore(ctx, plan.Alias, plan.Point.At)
 		view = view.WithNotes(answer.PrintableLines(backup.DescribeUnrecordedRestore(err))...)

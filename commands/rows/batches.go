@@ -10,6 +10,8 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations"
+	"github.com/dbbot/dbbot/commands/requests"
+	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/runner"
 	"github.com/dbbot/dbbot/ops/rows/edit"
@@ -25,6 +27,8 @@ type batchPlan struct {
 	Table         string   `json:"table"`
 	DeletedTables []string `json:"deletes,omitempty"`
 	CountsMatches bool     `json:"counts,omitempty"` // no row should match afterwards
+
+	ReturnedBy []approval.RequestID `json:"returned_by,omitempty"` // see batchCard
 
 	Estimates batchEstimates `json:"estimates"`
 }
@@ -60,7 +64,7 @@ func (t Tools) planBatches(
 	if err != nil {
 		return planned, err
 	}
-	if err := t.checkPosition(ctx, card); err != nil {
+	if err := t.checkPosition(ctx, &card); err != nil {
 		return planned, err
 	}
 
@@ -91,17 +95,24 @@ func (t Tools) planBatches(
 		Table:         card.Table,
 		DeletedTables: card.DeletedTables,
 		CountsMatches: card.ExcludesChangedRow,
+		ReturnedBy:    card.returnedBy,
 		Estimates:     batchEstimates{Keys: card.Keys, GrowthBytes: card.GrowthBytes},
 	}
 
 	planned = plan.toPlannedChange(server, card.view())
 	planned.Severe = planned.View.Severity == ops.Critical
 	planned.View.Scope = newRowScope(slices.Concat([]string{card.Table}, plan.RelatedTables), card.TriggerEffect)
+	planned.View.Columns = ops.ColumnUse{
+		Changed:   listChangedColumns(card.review, plan.RelatedTables, card.TriggerEffect),
+		Batched:   card.Columns,
+		Statement: card.Digest,
+	}
 	return planned, nil
 }
 
-// checkPosition refuses a request that another one makes needless, and asks where the position may be wrong.
-func (t Tools) checkPosition(ctx context.Context, card batchCard) error {
+// checkPosition refuses a request that another one makes needless, and asks where the position may be wrong. It adds
+// what has happened since the last run to the card.
+func (t Tools) checkPosition(ctx context.Context, card *batchCard) error {
 	earlier := approval.RequestID(card.Position.Request)
 	isResuming := card.position == resumesPosition || card.position == keepsPosition
 	switch {
@@ -120,10 +131,54 @@ func (t Tools) checkPosition(ctx context.Context, card batchCard) error {
 			Message:     fmt.Sprintf("Request %s is running this statement.", earlier),
 			Suggestions: command.CallSuggestions(command.RequestInfo.Call(earlier.String())),
 		}
-	case card.IsReplaced && card.continues() && (card.position != keepsPosition || !card.HasSameKey):
+	}
+
+	if err := t.addLaterRequests(ctx, card, request); err != nil {
+		return err
+	}
+	isDoubtful := card.IsReplaced || len(card.returnedBy) > 0
+	if isDoubtful && card.continues() && (card.position != keepsPosition || !card.HasSameKey) {
 		return card.askWhereToBegin()
 	}
 	return nil
+}
+
+// addLaterRequests finds the requests that have written the table since the last run began. lastRun may be zero.
+func (t Tools) addLaterRequests(ctx context.Context, card *batchCard, lastRun approval.Request) error {
+	if lastRun.ID == 0 {
+		return nil
+	}
+	later, err := requests.ListAll(ctx, t.Requests, approval.Filter{
+		Databases: []string{card.target.Database},
+		States:    []approval.State{approval.Succeeded, approval.Failed, approval.Cancelled, approval.Interrupted},
+		Since:     lastRun.StartedAt,
+	})
+
+	for _, r := range slices.Backward(later) {
+		switch {
+		case r.ID == lastRun.ID || !mayHaveWrittenRows(r):
+		case returnsRowsOf(r, card.TableFamily):
+			card.returnedBy = append(card.returnedBy, r.ID)
+		case r.ConflictsWith(lastRun) && !readRowPlan(r).isInBatches():
+			card.changedBy = append(card.changedBy, r.ID)
+		}
+	}
+	return err
+}
+
+func mayHaveWrittenRows(r approval.Request) bool {
+	hasFinishedStep := r.Result != nil && r.Result.FinishedSteps > 0
+	return r.State == approval.Succeeded || r.State == approval.Interrupted || hasFinishedStep
+}
+
+// returnsRowsOf reports whether a request is a restore of rows or an Undo, for one of these tables.
+func returnsRowsOf(r approval.Request, bareNames []string) bool {
+	scope := r.ReadPlanFacts().Scope
+	returnsRows := []string{command.RestoreRowsInfo.Path, command.UndoInfo.Path, command.MigrateDownInfo.Path}
+	if !slices.Contains(returnsRows, r.Command) && len(scope.DownMigrations) == 0 {
+		return false
+	}
+	return ops.ContainsAny(ops.Map(slices.Concat(scope.Tables, scope.TriggerTables), restores.CutBareName), bareNames)
 }
 
 // findBatchRequest returns the zero value for a request that an earlier installation of dbbot has run.

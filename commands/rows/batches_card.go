@@ -85,6 +85,13 @@ func (b batchCard) earlierRunSection() *answer.Section {
 	case earlier != 0:
 		lines = append(lines, answer.Textf("%s has run this statement before. This begins at the first row.", earlier))
 	}
+	if len(b.returnedBy) > 0 {
+		lines = append(lines, answer.PlainText(b.describeReturnedRows()))
+	}
+	if len(b.changedBy) > 0 {
+		severity = max(severity, ops.Warning)
+		lines = append(lines, answer.Textf("%s changed the columns of this statement since.", nameRequests(b.changedBy)))
+	}
 	for _, other := range b.OtherRequests {
 		severity = max(severity, ops.Warning)
 		lines = append(lines, answer.Textf("%s has run another statement on only a part of this table.",

@@ -182,6 +182,7 @@ type copySource struct {
 	partialCopyOf backup.ID     // empty if the copy has the rows of all tables
 	isAtProvider  bool
 	withoutRows   backup.OmittedTables
+	laterRuns     []approval.Request  // see restores.ListRunsSince
 	withoutKeys   []restores.Deletion // since the copy, and their rows cannot be left out
 }
 

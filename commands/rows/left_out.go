@@ -35,7 +35,12 @@ func (t Tools) recordDeletedKeys(undoTable edit.UndoTable, change edit.TxFunc) e
 
 // addDeletions makes the source leave out the rows that requests have deleted since a time, unless the plan has them.
 func (t Tools) addDeletions(ctx context.Context, source *copySource, plan rowChangePlan, since time.Time) error {
-	deletions, err := restores.ListDeletions(ctx, t.Requests, plan.Alias, since)
+	runs, err := restores.ListRunsSince(ctx, t.Requests, plan.Alias, since)
+	if err != nil {
+		return err
+	}
+	source.laterRuns = runs
+	deletions, err := restores.SelectDeletions(runs)
 	if err != nil {
 		return err
 	}
@@ -74,6 +79,17 @@ func (c copySource) listReturningDeletions(restored []edit.ChangedTable) (ids []
 	for _, deletion := range c.withoutKeys {
 		if len(selectDeletedTables(deletion, restored)) > 0 || len(deletion.Tables) == 0 {
 			ids = append(ids, deletion.Request)
+		}
+	}
+	return ids
+}
+
+// listReturningUpdates returns the requests that may have replaced values of the restored tables since the copy.
+func (c copySource) listReturningUpdates(restored []edit.ChangedTable) (ids []approval.RequestID) {
+	tables := ops.Map(namesOfTables(restored), restores.CutBareName)
+	for _, run := range c.laterRuns {
+		if ops.ContainsAny(restores.ListUpdatedTables(run), tables) {
+			ids = append(ids, run.ID)
 		}
 	}
 	return ids

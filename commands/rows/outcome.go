@@ -7,7 +7,6 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/requests"
-	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup/loss"
 	"github.com/dbbot/dbbot/ops/pg/script"
@@ -57,7 +56,7 @@ func (r rowChangePlan) outcomeView(request approval.Request, result *edit.Change
 		view.AddResults(skippedRowsSection(result.Skipped))
 	}
 	view.AddResults(r.restoredDoublesSection(result), r.missedFilesSection(), r.omittedValuesSection())
-	view.AddResults(restores.ReturningDeletionsSection(r.Deletions))
+	view.AddResults(r.ErasureSections()...)
 	if result == nil {
 		view.AddResults(unsavedTriggersSection(request))
 	} else {

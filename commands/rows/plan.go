@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations"
+	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/pg/script"
@@ -58,8 +59,8 @@ type rowChangePlan struct {
 	MissedFiles  []string `json:"missed,omitempty"`   // the migrations that the card has named
 	KeepsValues  bool     `json:"as_is,omitempty"`    // somebody has chosen the old values in spite of those
 
-	IncludedRequests []approval.RequestID `json:"include,omitempty"`   // their deleted rows return too
-	Deletions        []approval.RequestID `json:"deletions,omitempty"` // the same, because their keys are unknown
+	IncludedRequests  []approval.RequestID `json:"include,omitempty"` // their deleted rows return too
+	restores.Erasures                      // those deletions return because their keys are unknown
 
 	OtherMigrations []toolhistory.Change `json:"other_migrations,omitempty"` // the same for tools without a folder
 
@@ -150,8 +151,12 @@ func describeRowDifference(was, is rowChangePlan) string {
 		return "This may also change rows of " + answer.JoinNames(ops.Map(newTables, formatTableName)) + ". The approved plan does not include that."
 	case !is.IsUpperLimit && is.RowCount > was.findRowLimit():
 		return fmt.Sprintf("This now affects %s. At the approval it was %d.", ops.FormatCount(int(is.RowCount), "row"), was.RowCount)
+	case !slices.Equal(was.Batches.ReturnedBy, is.Batches.ReturnedBy):
+		return "dbbot has returned rows of this table since the approval."
 	case was.Batches.BatchStart != is.Batches.BatchStart:
 		return "Another request has run this statement since the approval."
+	case is.IncludeChanged && is.DescribeNewUpdates(was.Erasures) != "":
+		return is.DescribeNewUpdates(was.Erasures)
 	case omitsMoreValues(was, is):
 		return "Undo would now omit more values of dropped columns than the approved plan says."
 	case !slices.Equal(was.MissedFiles, is.MissedFiles), !reflect.DeepEqual(was.OtherMigrations, is.OtherMigrations):

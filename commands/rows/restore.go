@@ -79,6 +79,7 @@ func (t Tools) planRowRestore(ctx context.Context, plan rowChangePlan) (planned 
 	}
 
 	plan.Deletions = source.listReturningDeletions(preview.Tables)
+	plan.Updates = source.listReturningUpdates(preview.Tables)
 	plan.MovedColumns = listMovedColumns(preview.Differences)
 	plan.MissedFiles = ops.Map(preview.MissedFiles, func(file edit.MissedFile) string { return file.Name })
 	plan.RowCount, plan.Triggers = preview.TotalRows(), preview.TriggerEffect
@@ -158,7 +159,8 @@ func (r restoreCard) view() answer.View {
 	view.Lead = answer.JoinTexts(" ", append([]answer.Text{view.Lead}, returning...)...)
 	view.Short.AddParagraph(ops.NoSeverity, returning...)
 
-	view.AddResults(r.leftOutSection(), r.plan.includedSection(), restores.ReturningDeletionsSection(r.plan.Deletions))
+	view.AddResults(r.leftOutSection(), r.plan.includedSection())
+	view.AddResults(r.plan.ErasureSections()...)
 	view.AddResults(newRowsSection(r.Differences), r.plan.reassignedRowsSection(r.Differences))
 	view.AddResults(r.loneTableSection())
 	view.AddResults(lostRowSecuritySection(r.listUnprotectedTables()))

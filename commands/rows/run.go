@@ -226,6 +226,8 @@ func (t Tools) previewStatement(
 	planned = plan.toPlannedChange(server, card.view())
 	planned.Severe = isSevere
 	planned.View.Scope = card.findScope()
+	related := namesOfReferencingTables(effect.ReferencingTables)
+	planned.View.Columns.Changed = listChangedColumns(review, related, effect.TriggerEffect)
 	return planned, nil
 }
 

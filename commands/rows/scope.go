@@ -8,13 +8,15 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/migrations"
+	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/pg/script"
 	"github.com/dbbot/dbbot/ops/pg/sqltree"
 	"github.com/dbbot/dbbot/ops/rows/edit"
 )
 
-// This file finds the names that the audit log has for a change.
+// This file finds the names of what a change touches, for the audit log and for the queue.
 
 func newRowScope(tables []string, triggers edit.TriggerEffect) ops.ChangeScope {
 	return ops.ChangeScope{
@@ -36,6 +38,13 @@ func (s statementCard) findScope() ops.ChangeScope {
 
 	tables := ops.Map(s.effects, func(effect edit.StatementEffect) string { return effect.Table })
 	return newRowScope(append(tables, namesOfReferencingTables(s.effect.ReferencingTables)...), s.effect.TriggerEffect)
+}
+
+// listChangedColumns takes the quoted tables that foreign keys change.
+func listChangedColumns(review migrations.StatementReview, related []string, t edit.TriggerEffect) ops.ColumnSet {
+	changed := review.ListChangedColumns()
+	changed.AddTables(ops.Map(slices.Concat(related, t.Saved, t.Unsaved), restores.CutBareName)...)
+	return changed
 }
 
 // listNamedObjects returns the tables, indexes and similar objects that a statement names.

@@ -36,12 +36,12 @@ func (s *Service) FindUrgentRequest(ctx context.Context, r approval.Request) app
 		return 0
 	}
 
-	approved, err := state.ListRequests(ctx, approval.Filter{States: []approval.State{approval.Approved}})
+	open, err := state.ListRequests(ctx, approval.Filter{States: []approval.State{approval.Approved, approval.Running}})
 	if err != nil {
 		s.log.Warn("could not read who waits for the run", "request", int64(r.ID), "error", err)
 		return 0
 	}
-	return requests.FindUrgentRequest(approved, r)
+	return requests.FindUrgentRequest(open, r)
 }
 
 // LetOthersRun lets the other requests on the database of r start. If that fails, they wait until r has ended.

@@ -12,6 +12,7 @@ type PlanFacts struct {
 	Severity     ops.Severity      `json:"Verdict"`
 	ValueQueries []ops.CommandCall // the queries for the values that change
 	Scope        ops.ChangeScope   // empty in requests of older versions
+	Columns      ops.ColumnUse     // the same
 }
 
 // ReadPlanFacts returns the zero value if the request has none.
@@ -20,4 +21,27 @@ func (r Request) ReadPlanFacts() (facts PlanFacts) {
 		return PlanFacts{}
 	}
 	return facts
+}
+
+// ConflictsWith reports whether the result of r would depend on how far the batches of another request have come.
+func (r Request) ConflictsWith(other Request) bool {
+	isBeside := r.ID != other.ID && r.DatabaseIdentity == other.DatabaseIdentity
+	return isBeside && r.ReadPlanFacts().Columns.ConflictsWith(other.ReadPlanFacts().Columns)
+}
+
+// MayWaitForBatches reports whether FindAwaitedBatches can find a request.
+func (r Request) MayWaitForBatches() bool { return len(r.ReadPlanFacts().Columns.Changed) > 0 }
+
+// FindAwaitedBatches returns one of the requests that must end before r starts, or zero.
+func (r Request) FindAwaitedBatches(others []Request) RequestID {
+	awaited, _ := ops.Find(others, func(other Request) bool { return other.State == Running && r.ConflictsWith(other) })
+	return awaited.ID
+}
+
+// RefuseUnlessWaitingFor checks a press of the button that cancels the batches for which r waits.
+func (r Request) RefuseUnlessWaitingFor(awaited Request) *Refusal {
+	if r.State == Approved && r.FindAwaitedBatches([]Request{awaited}) != 0 {
+		return nil
+	}
+	return newRefusal(actionCancel, "not waiting", "This request no longer waits for batches.", "See /db requests.")
 }

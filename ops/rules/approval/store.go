@@ -87,6 +87,8 @@ type ButtonPress struct {
 	Button           string // for the audit record
 	Channel          string // channel of the button's message; empty in a home tab
 	MessageTimestamp string `json:"Message"` // timestamp of the message; empty in a home tab
+
+	IsForAwaited bool `json:"-"` // it decides about the batches for which the button's request waits
 }
 
 // Filter selects requests. Zero values select all.

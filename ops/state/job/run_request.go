@@ -27,6 +27,9 @@ func (q *Queue) runRequest(t task, isOrphaned bool) {
 	}
 	ctx, cancel := mergeContexts(lease, q.acceptCtx)
 	defer cancel()
+	if isOrphaned && q.keepsWaitingForBatches(ctx, approval.RequestID(t.id)) {
+		return
+	}
 	r, err := q.claimRequest(ctx, approval.RequestID(t.id), isOrphaned)
 	if err == nil {
 		ops.MarkCrashPoint(ctx, "claimed")
@@ -56,6 +59,10 @@ func (q *Queue) claimRequest(ctx context.Context, id approval.RequestID, isOrpha
 // checkAndMarkRunning checks the request and starts it. It invalidates a request whose approval no longer holds, and gives
 // the claim back if another request runs on the same database.
 func (q *Queue) checkAndMarkRunning(ctx, lease context.Context, r approval.Request, t task) (approval.Request, error) {
+	if busy, isBusy := errors.AsType[*approval.BusyError](q.checkNoAwaitedBatches(ctx, r)); isBusy {
+		return r, q.waitForRequest(ctx, r, busy)
+	}
+
 	q.tasks.setChecking(t, true)
 	err := q.checkOrInvalidateRequest(ctx, r)
 	q.tasks.setChecking(t, false)
@@ -71,16 +78,21 @@ func (q *Queue) checkAndMarkRunning(ctx, lease context.Context, r approval.Reque
 		return started, nil
 	}
 	if busy, isBusy := errors.AsType[*approval.BusyError](err); isBusy {
-		_, waitErr := q.updateRequest(ctx, r.ID, func(current approval.Request, now time.Time) (approval.Transition, error) {
-			return current.WaitFor(r.Fence, busy.RunningRequest, now)
-		})
-		ops.MarkCrashPoint(ctx, "waits")
-		return r, errors.Join(err, waitErr)
+		return r, q.waitForRequest(ctx, r, busy)
 	}
 	if refusal, isRefused := errors.AsType[*ops.Error](err); isRefused {
 		return r, q.invalidateRequest(ctx, r, refusal)
 	}
 	return r, err
+}
+
+// waitForRequest gives the claim back, and returns busy as the reason why the request does not run.
+func (q *Queue) waitForRequest(ctx context.Context, r approval.Request, busy *approval.BusyError) error {
+	_, err := q.updateRequest(ctx, r.ID, func(current approval.Request, now time.Time) (approval.Transition, error) {
+		return current.WaitFor(r.Fence, busy.RunningRequest, now)
+	})
+	ops.MarkCrashPoint(ctx, "waits")
+	return errors.Join(busy, err)
 }
 
 // markRequestRunning marks the request as running. From then on no other worker will ever run it. If the answer to the update

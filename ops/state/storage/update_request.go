@@ -123,6 +123,8 @@ func (t *transaction) recordPressAndLockRequest(ctx context.Context, press appro
 	case !scope.matchesPress(press, r.ID):
 		refusal := approval.RefuseMisplacedButton(press)
 		return r, now, t.refuseInvalidButton(ctx, r, press, refusal.Action, refusal.Code, refusal)
+	case press.IsForAwaited:
+		return t.lockAwaitedBatches(ctx, r, press)
 	}
 	return r, now, nil
 }
@@ -211,6 +213,11 @@ func (t *transaction) applyAndCommitTransition(
 	}
 	if err := t.writeTransition(ctx, m); err != nil {
 		return approval.Request{}, err
+	}
+	if m.Event == approval.EventStarted {
+		if err := t.checkNoAwaitedBatches(ctx, m.After); err != nil {
+			return approval.Request{}, err
+		}
 	}
 	return m.After, t.commitWithEntry(ctx, t.addChangeToDetail(newTransitionEntry(m, press), m.After))
 }

@@ -123,8 +123,22 @@ func (m *MemoryStore) HandleRequestButton(
 		m.handledPresses[p.IdempotencyKey] = m.recordRefusal(refusal)
 		return approval.Request{}, refusal
 	}
+	id := binding.requestID
+	if p.IsForAwaited {
+		waiting, _ := m.find(id)     // a token has a request
+		var awaited approval.Request // the zero value is refused
+		if found, err := m.find(waiting.WaitsFor); err == nil {
+			awaited = *found
+		}
+		if refusal := waiting.RefuseUnlessWaitingFor(awaited); refusal != nil {
+			m.handledPresses[p.IdempotencyKey] = m.recordRefusal(refusal)
+			return cloneRequest(*waiting), refusal
+		}
+		id = awaited.ID
+	}
+
 	refusalCount := len(m.refusals)
-	r, err := m.updateRequest(binding.requestID, transition)
+	r, err := m.updateRequest(id, transition)
 	if err == nil || len(m.refusals) > refusalCount { // after any other error, the same press may come again
 		m.handledPresses[p.IdempotencyKey] = true
 	}

@@ -114,7 +114,7 @@ func (c *Conversation) ExpandPlaceholders(text string) string {
 		}
 		if name == "{copy}" {
 			return clustertest.QueryText(c.T, c.World.Shop.URL,
-				`SELECT max(datname::text) FROM pg_database WHERE datname LIKE 'trial\_%'`)
+				`SELECT max(datname::text) FROM pg_database WHERE datname ~ '^(trial_|shop_\d{8}_)'`)
 		}
 		if !known {
 			return name

@@ -1,0 +1,2 @@
+-- Only the number changes, so that 0.20 refuses these tables. It would let a request overtake the batches on its
+-- columns, and would take a position that a crash has lost for a statement that has never run.
