@@ -227,7 +227,11 @@ func (r RestoreCommand) printPreviewAndConfirm(
 		printLine("WARNING: %s", sentence)
 	}
 	printDataLoss(printLine, preview)
-	for _, warning := range direction.listWarnings(b, preview) {
+	warnings := direction.listWarnings(b, preview)
+	if to.ReplacesLive {
+		warnings = append(warnings, describeErasures(ctx, target.config, direction.source.Name, b.Started)...)
+	}
+	for _, warning := range warnings {
 		printLine("WARNING: %s", warning)
 	}
 	if err := r.printPreviewAsJSON(p, preview); err != nil {

@@ -27,6 +27,19 @@ func OpenIfEnabled(ctx context.Context, cfg config.Config) (*storage.Store, erro
 	return OpenForCommand(ctx, cfg, key)
 }
 
+// OpenIfExists is OpenIfEnabled for a command that must not begin a new audit log. It returns nil if there is none.
+func OpenIfExists(ctx context.Context, cfg config.Config) (*storage.Store, error) {
+	if cfg.ChangesDisabledError() != nil {
+		return nil, nil
+	}
+	if cfg.State.URL != "" || !privateserver.HasServerData(cfg.PrivateServerDir()) {
+		if exist, _, err := findStateTables(ctx, cfg.StateURL(), "dbbot's own database"); !exist {
+			return nil, err
+		}
+	}
+	return OpenIfEnabled(ctx, cfg)
+}
+
 // StartOrWaitForPrivateServer is StartPrivateServerIfUsed for a command. If another dbbot runs the server, it returns nil
 // as soon as that server accepts connections.
 func StartOrWaitForPrivateServer(ctx context.Context, c config.Config) (*privateserver.Cluster, error) {
