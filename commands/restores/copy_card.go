@@ -263,7 +263,7 @@ func (t Tools) temporaryCopyView(view answer.View, p rewindPlan, copyName string
 	kind, access := "copy", "Its address and logins are in the console of "+p.Service+"."
 	if p.RestorePlan != nil {
 		kind = "database"
-		access = "It is on the same server. Connect with the same host and login, and this name."
+		access = "It is on the same server, under this name. Only its owner and dbbot can connect."
 	}
 	if t.Databases[p.Alias].HasQueryLogin {
 		copyArg := command.CopyArg + "=" + copyName

@@ -54,6 +54,7 @@ func BackupDatabase(d config.Database) service.Database {
 		LiveURL:    d.URL,
 		BackupURL:  cmp.Or(d.BackupURL, d.MigrateURL, d.URL),
 		OwnerURL:   d.MigrateURL,
+		QueryURL:   d.QueryURL,
 		RestoreURL: cmp.Or(d.RestoreURL, d.MigrateURL, d.BackupURL, d.URL),
 		DiskBytes:  d.DiskSize,
 

@@ -47,6 +47,8 @@ type Target struct {
 
 	// OwnerRole is the role of migrate_url if the configuration has the database with this name. It may be empty.
 	OwnerRole string
+	// DbbotRoles are those of dbbot's logins. They may connect to a copy.
+	DbbotRoles []string
 	// IsOtherDatabase means that the configuration has this database, and the backup is from another one.
 	IsOtherDatabase bool
 

@@ -60,9 +60,17 @@ func (d Database) isLive(ctx context.Context, to Destination, serverURL ops.Secr
 }
 
 // OwnerRole returns the role that runs the migrations, or "" if none is configured.
-func (d Database) OwnerRole() string {
-	address, fault := connect.ParseAddress(d.OwnerURL)
-	if d.OwnerURL == "" || fault != nil {
+func (d Database) OwnerRole() string { return findRoleName(d.OwnerURL) }
+
+// listRoles returns the roles of all configured logins.
+func (d Database) listRoles() []string {
+	return ops.Map([]ops.Secret{d.LiveURL, d.BackupURL, d.OwnerURL, d.QueryURL}, findRoleName)
+}
+
+// findRoleName returns "" for an empty or invalid URL.
+func findRoleName(url ops.Secret) string {
+	address, fault := connect.ParseAddress(url)
+	if url == "" || fault != nil {
 		return ""
 	}
 	return address.RoleName()

@@ -168,6 +168,7 @@ func (s *Service) resolveRestoreTarget(ctx context.Context, database string, ori
 		target.ReplacesLive = destination.ReplacesLive
 		target.DropAt, target.Tables = destination.DropAt, destination.Tables
 		target.FreedBytes = destination.FreedBytes
+		target.DbbotRoles = s.databases[database].listRoles()
 		target.IsOtherDatabase = destination.IsOtherDatabase
 		target.OwnerRole = destination.OwnerRole
 		if s.databases[database].isLiveName(target.Name) {

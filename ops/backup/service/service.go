@@ -38,6 +38,7 @@ type Database struct {
 	LiveURL    ops.Secret // reads the live database
 	BackupURL  ops.Secret // takes backups
 	OwnerURL   ops.Secret // takes backups if row security hides rows from BackupURL; may be empty
+	QueryURL   ops.Secret // reads copies for /db query; may be empty
 	RestoreURL ops.Secret // creates databases, to restore and to verify
 	// HasOtherRestoreAddress means that RestoreURL has another host or port than the live database.
 	HasOtherRestoreAddress bool

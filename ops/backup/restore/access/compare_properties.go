@@ -32,7 +32,9 @@ func (ac accessComparison) compareProperties(name string, want, got backup.Datab
 		repairSQL := fmt.Sprintf("ALTER %s CONNECTION LIMIT %d;", database, want.ConnectionLimit)
 		ac.addDifference(connectionLimitObject, fmt.Sprintf("it is %d instead of %d", got.ConnectionLimit, want.ConnectionLimit), repairSQL)
 	}
-	ac.comparePrivileges(parseDatabaseAccess(database, want), parseDatabaseAccess(database, got))
+	if !ac.isCopy { // see CloseCopy
+		ac.comparePrivileges(parseDatabaseAccess(database, want), parseDatabaseAccess(database, got))
+	}
 
 	ac.compareSettings(SettingScope{Database: name}, want.Settings, got.Settings)
 	for _, role := range ListKeysOfBoth(want.RoleSettings, got.RoleSettings) {

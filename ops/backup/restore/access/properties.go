@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/restore/dbserver"
+	"github.com/dbbot/dbbot/ops/pg/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/pg/connect"
 )
 
@@ -38,7 +39,7 @@ func ApplyProperties(
 		refused = append(refused, applySettings(ctx, s, role, properties.RoleSettings[role])...)
 	}
 
-	if properties.Privileges != nil {
+	if properties.Privileges != nil && !s.Target.IsCopy() { // see CloseCopy
 		grants, err := buildGrantSQL(ctx, s, properties.Privileges)
 		if err != nil {
 			return nil, dbserver.ExplainServerError(err)
@@ -50,6 +51,21 @@ func ApplyProperties(
 			properties.ConnectionLimit))
 	}
 	return refused, ctx.Err()
+}
+
+// CloseCopy lets only its owner, dbbot and the provider connect to a new copy. Its tables get the grants of the backup,
+// which may have been revoked since.
+func CloseCopy(ctx context.Context, s *dbserver.Scratch) error {
+	const rolesSQL = `SELECT string_agg(quote_ident(rolname), ', ') FROM pg_roles
+		WHERE rolname = session_user OR rolname = ANY ($1) OR oid IN (` + ownership.ProviderRolesSQL + `)`
+	var roles string
+	if err := s.Conn.QueryRow(ctx, rolesSQL, s.Target.DbbotRoles).Scan(&roles); err != nil {
+		return dbserver.ExplainServerError(err)
+	}
+
+	const closeSQL = "REVOKE CONNECT ON DATABASE %[1]s FROM PUBLIC; GRANT CONNECT ON DATABASE %[1]s TO %[2]s"
+	err := s.Exec(ctx, dbserver.QueryTimeout, fmt.Sprintf(closeSQL, connect.QuoteIdent(s.Name), roles))
+	return dbserver.ExplainServerError(err)
 }
 
 // stateNotSet is the state of a property of the database that PostgreSQL has refused.

@@ -79,6 +79,11 @@ func fillAndConfigure(
 		report.IncompleteObjects = append(report.IncompleteObjects,
 			restore.NewIncompleteObject(access.DatabaseObject, state, repairSQL, err))
 	}
+	if s.Target.IsCopy() {
+		if err := access.CloseCopy(ctx, s); err != nil {
+			return err
+		}
+	}
 	if s.Tablespace != properties.Tablespace {
 		report.IncompleteObjects = append(report.IncompleteObjects, backup.IncompleteObject{
 			Object: access.DatabaseObject,
