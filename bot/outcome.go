@@ -106,13 +106,7 @@ func errorView(err error, reference string) answer.View {
 		}
 	}
 	view.AddCode("", visible.SQL)
-	for _, next := range e.Suggestions {
-		button := answer.Button{Name: next.Name, Call: next.Call}
-		if next.Warning != "" {
-			button.Style, button.Confirm = answer.Danger, command.NewRequestConfirm(next.Name+"?", next.Warning)
-		}
-		view.Buttons = append(view.Buttons, button)
-	}
+	view.Buttons = append(view.Buttons, ops.Map(e.Suggestions, command.NewSuggestionButton)...)
 	return view
 }
 

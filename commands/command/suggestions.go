@@ -27,3 +27,13 @@ func WithSuggestions(err error, suggestions []ops.Suggestion) error {
 	extended.Suggestions = slices.Concat(opsErr.Suggestions, suggestions)
 	return &extended
 }
+
+// NewSuggestionButton asks for a confirmation if the suggestion has a warning.
+func NewSuggestionButton(next ops.Suggestion) answer.Button {
+	button := answer.Button{Name: next.Name, Call: next.Call}
+	if next.Warning != "" {
+		button.Style = answer.Danger
+		button.Confirm = NewRequestConfirm(next.Name+"?", next.Warning)
+	}
+	return button
+}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"slices"
 	"time"
 
@@ -88,6 +89,9 @@ func isAboutLockedRows(f lint.Finding) bool {
 	return f.Rule == "many-rows" || f.Rule == "change-without-where"
 }
 
+// ErrRowsInTheWay is the cause of a refusal for which dbbot has computed the new values of rows.
+var ErrRowsInTheWay = errors.New("some rows would fail")
+
 // CheckRowsForBatches refuses a statement that would stop halfway, at a row that PostgreSQL is known to refuse. It
 // drops the other findings about such rows: large tables often cannot be counted, and after a part of the run, the
 // counts include finished rows.
@@ -96,7 +100,7 @@ func (s *StatementReview) CheckRowsForBatches(isResumed bool) error {
 	for _, f := range ops.Filter(s.preview.Findings, isAboutRows) {
 		if f.PredictsRefusal() && !isResumed {
 			const hint = "The batches would stop there. Correct or exclude these rows first."
-			return &ops.Error{Message: f.Message, Hint: hint, SQL: f.OffendingRowsSQL}
+			return &ops.Error{Message: f.Message, Hint: hint, SQL: f.OffendingRowsSQL, Cause: ErrRowsInTheWay}
 		}
 	}
 	s.preview.ReplaceFindings(slices.DeleteFunc(s.preview.Findings, isAboutRows))

@@ -65,7 +65,7 @@ func (t Tools) planBatches(
 		return planned, err
 	}
 	if err := t.checkPosition(ctx, &card); err != nil {
-		return planned, err
+		return planned, earlierRunError{err}
 	}
 
 	step, _ := plan.asMigrationStep()

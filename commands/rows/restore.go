@@ -62,6 +62,16 @@ func (t Tools) planRowRestore(ctx context.Context, plan rowChangePlan) (planned 
 	}
 	defer source.Close(context.WithoutCancel(ctx))
 
+	planned, err = t.previewRowRestore(ctx, source, plan)
+	if plan.Condition != "" && mayTellValues(err) {
+		return t.refuseRestoreWithoutTellingValues(ctx, source, plan, err)
+	}
+	return planned, err
+}
+
+func (t Tools) previewRowRestore(
+	ctx context.Context, source copySource, plan rowChangePlan,
+) (planned command.PlannedChange[rowChangePlan], _ error) {
 	later := t.readLaterMigrations(ctx, plan.Alias, source)
 	source.LaterFiles = later.files
 	plan.OtherMigrations = later.others
@@ -71,11 +81,8 @@ func (t Tools) planRowRestore(ctx context.Context, plan rowChangePlan) (planned 
 	if errors.Is(err, edit.ErrReissuedKeys) && source.backup.ID != "" {
 		err = command.WithSuggestions(err, []ops.Suggestion{command.SuggestReplacingData(source.backup, plan.Alias)})
 	}
-	if refusal, isMisfit := errors.AsType[*edit.MisfitError](err); isMisfit {
-		err = plan.misfitError(refusal.Misfits)
-	}
 	if err != nil {
-		return planned, err
+		return planned, plan.explainMisfits(err)
 	}
 
 	plan.Deletions = source.listReturningDeletions(preview.Tables)
@@ -110,6 +117,14 @@ func (t Tools) planRowRestore(ctx context.Context, plan rowChangePlan) (planned 
 	planned = plan.toPlannedChange(server, card.view())
 	planned.View.Scope = newWriteScope(preview.WritePreview)
 	return planned, nil
+}
+
+// explainMisfits returns other errors as they are.
+func (r rowChangePlan) explainMisfits(err error) error {
+	if refusal, isMisfit := errors.AsType[*edit.MisfitError](err); isMisfit {
+		return r.misfitError(refusal.Misfits)
+	}
+	return err
 }
 
 // restoreCard has what approvers of a restore from a copy must know.

@@ -47,6 +47,7 @@ type Selection struct {
 
 	// These need a table.
 	Columns   []string // only these columns of changed rows return, and no missing rows
+	SkipsRows bool     // it checks Condition, but selects no row
 	Condition string   // SQL on a changed row as it is now, and on a missing row as it is in the copy
 }
 

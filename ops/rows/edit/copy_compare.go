@@ -237,6 +237,9 @@ func (c *comparison) buildConditions(ctx context.Context, pair *tablePair) (live
 			}
 		}
 	}
+	if selection.SkipsRows {
+		liveSQL = "false AND (" + liveSQL + ")"
+	}
 
 	if len(selection.Columns) > 0 {
 		return liveSQL, "false", nil
