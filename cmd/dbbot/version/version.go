@@ -8,7 +8,7 @@ import (
 )
 
 // Number is the version of this source. The script .package/version reads this line.
-const Number = "0.20.0"
+const Number = "0.21.0"
 
 // Release replaces Number in a build that was given its own version. Only main sets it, before anything else runs.
 var Release string
