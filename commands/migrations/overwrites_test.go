@@ -14,7 +14,7 @@ import (
 
 func TestFileThatOverwritesValuesGetsBackupAndKeepsItsColour(t *testing.T) {
 	const overwrite = "UPDATE orders SET total = 0 WHERE id = 7;"
-	const fillsNewColumn = "ALTER TABLE orders ADD rank int; UPDATE orders SET rank = 0 WHERE id = 7;"
+	const fillsNewColumn = "CREATE TABLE fresh (rank int); UPDATE fresh SET rank = 0 WHERE rank IS NULL;"
 	const backupFirst = "This may change or remove values, such as those of orders.total. dbbot first takes a backup."
 	const noBackup = "This may change or remove values, such as those of orders.total, and dbbot takes no backup first."
 	old := backupOfAge(999 * time.Hour)
