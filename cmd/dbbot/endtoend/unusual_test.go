@@ -67,7 +67,7 @@ func TestMainConversationsWorkOnUnusualDatabaseWithSubscriber(t *testing.T) {
 		const activeSQL = "SELECT bool_or(active)::text FROM pg_replication_slots"
 		return clustertest.QueryText(t, shop.adminURL, activeSQL) == "false"
 	})
-	shop.PlaySteps("the shop runs: UPDATE members SET cents = cents + 1",
+	shop.PlaySteps("the shop runs: SET synchronous_commit = on; UPDATE members SET cents = cents + 1",
 		"ana> /db replication shop", "bot to ana: 🟠 …lot everything is inactive and keeps …")
 }
 

@@ -160,7 +160,7 @@ func TestPendingCardNamesPresentLeadsAfterNewSettings(t *testing.T) {
 	c.PlaySteps("bot to everyone, finally: ✋ … @U0BEN or @U0MIA, …")
 }
 
-// After the request, one older and one newer file appear. Then the older one changes under its own request.
+// A newer file leaves a request as it is, and an older one ends it. Then the older one changes under its own request.
 func TestRequestRunsOnlyItsFilesWithEachTool(t *testing.T) {
 	t.Parallel()
 	for tool, pattern := range map[string]string{
@@ -182,8 +182,10 @@ func TestRequestRunsOnlyItsFilesWithEachTool(t *testing.T) {
 			c.PlaySteps("ana> /db migrate up shop", "lee clicks Approve",
 				"bot to everyone, finally: ✅ Created table carts …",
 				file(2, "requested"), "ana> /db migrate up shop", "bot to everyone: ✋ Create table requested …",
-				file(1, "older"), file(3, "newer"), "a minute begins",
+				file(3, "newer"), "a minute begins",
 				"lee clicks Approve", "bot to everyone, finally: ✅ Created table requested …",
+				"ana> /db migrate up shop", "bot to everyone: ✋ Create table newer …",
+				file(1, "older"), "a minute begins", "bot to everyone, finally: … and must run first. …",
 				"the shop says 0 to: SELECT count(*) FROM pg_class WHERE relname IN ('older', 'newer')",
 				"ana> /db migrate up shop", "bot to everyone: ✋ Create table older and create table newer …",
 				file(1, "other"), "a minute begins", "bot to everyone, finally: … has changed since this request. …",
