@@ -10,7 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/rows"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 	"github.com/dbbot/dbbot/ops/rules/audit"
 	"github.com/dbbot/dbbot/ops/rules/task"
@@ -74,7 +74,7 @@ func listRequestsWithExpiredCopies(
 	for _, r := range requests {
 		ttl := restorepoint.TemporaryCopyTTL
 		if mayHaveSavedRows(r) {
-			ttl = edit.UndoTTL
+			ttl = saved.UndoTTL
 		}
 		if mayHaveCopy(r) && now.Sub(r.EndedAt) > ttl {
 			byDatabase[r.Target.Database] = append(byDatabase[r.Target.Database], r.ID)

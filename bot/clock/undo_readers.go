@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 	"github.com/dbbot/dbbot/ops/status/problem"
 )
@@ -42,7 +42,7 @@ func (s *Scheduler) renewUndoReaders(ctx context.Context, database string) error
 	filter := approval.Filter{
 		States:    finishedStates,
 		Databases: []string{database},
-		Since:     s.Now().Add(-edit.UndoTTL),
+		Since:     s.Now().Add(-saved.UndoTTL),
 		Limit:     200,
 	}
 	requests, err := state.ListRequests(ctx, filter)

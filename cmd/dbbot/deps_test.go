@@ -320,7 +320,7 @@ func TestImportRulesRefuseOnlyForbiddenImports(t *testing.T) {
 		{"ops/pg/connect", "ops/status/postgres", false, true},
 		{"ops/status/redis", "ops/state/coordination", false, true},
 		{"ops/migrations/runner", "ops/migrations/review/rehearse", false, false},
-		{"ops/rows/edit", "ops/migrations/reverse", false, true},
+		{"ops/rows/saved", "ops/migrations/reverse", false, true},
 		{"ops/migrations/review/rehearse", "ops/backup/restore", false, true},
 		{"ops/backup", "ops/migrations/planner", false, false},
 		{"ops/status/postgres", "ops/migrations/apply", false, true},

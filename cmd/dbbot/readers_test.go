@@ -29,7 +29,8 @@ var updateReaders = map[string]string{
 	"ops/migrations/review/lint/locking":  "predicts locks from conditions",
 	"ops/migrations/review/lint/safersql": "rewrites a statement in batches",
 	"ops/migrations/review/rehearse":      "rewrites statements to probe rows",
-	"ops/rows/edit":                       "rewrites a statement to save its rows",
+	"ops/rows/fix":                        "rewrites a statement to save its rows",
+	"ops/rows/fromcopy":                   "parses the values that somebody gives for a restore",
 }
 
 func TestOnlyListedPackagesInspectUpdates(t *testing.T) {

@@ -9,7 +9,8 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/pg/sqltree"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/fromcopy"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 )
 
 // ShowDifferencesButtonName opens the overview of all that differs from a copy.
@@ -63,9 +64,9 @@ func (c CopyOf) ColumnsCall(table string, columns ...string) ops.CommandCall {
 }
 
 // ChangedColumnsCall is an example for people to edit. It has the first columns of a table that may be damaged.
-func (c CopyOf) ChangedColumnsCall(table edit.TableDifference) ops.CommandCall {
-	columns := edit.OmitActivityTimes(table.ChangedColumns)
-	names := ops.Map(columns, func(column edit.ChangedColumn) string { return column.Name })
+func (c CopyOf) ChangedColumnsCall(table relation.TableDifference) ops.CommandCall {
+	columns := fromcopy.OmitActivityTimes(table.ChangedColumns)
+	names := ops.Map(columns, func(column relation.ChangedColumn) string { return column.Name })
 	return c.ColumnsCall(table.NameInCopy(), names[:min(len(names), maxNamedColumns)]...)
 }
 
@@ -92,9 +93,9 @@ func SplitColumnNames(list string) (names []string) {
 }
 
 // DescribeChangedColumns returns "email in 2,000 rows, name in 3 rows". It counts the columns that it does not name.
-func DescribeChangedColumns(columns []edit.ChangedColumn) answer.Text {
+func DescribeChangedColumns(columns []relation.ChangedColumn) answer.Text {
 	named := columns[:min(len(columns), maxNamedColumns)]
-	text := answer.JoinTexts(", ", ops.Map(named, func(column edit.ChangedColumn) answer.Text {
+	text := answer.JoinTexts(", ", ops.Map(named, func(column relation.ChangedColumn) answer.Text {
 		return answer.Textf("%v in %s", answer.LiteralName(column.Name), answer.FormatGroupedCount(column.Rows, "row"))
 	})...)
 
@@ -106,7 +107,7 @@ func DescribeChangedColumns(columns []edit.ChangedColumn) answer.Text {
 
 // DescribeChangedValues names the columns that may be damaged, of all tables. It returns nil if none has changed.
 func (m MissingRows) DescribeChangedValues() answer.Text {
-	var lasting, shortLived []edit.ChangedColumn
+	var lasting, shortLived []relation.ChangedColumn
 	for _, table := range m.Differing {
 		for _, column := range table.ChangedColumns {
 			column.Name = FormatQuotedName(table.Table) + "." + column.Name
@@ -121,7 +122,7 @@ func (m MissingRows) DescribeChangedValues() answer.Text {
 		return nil
 	}
 
-	slices.SortStableFunc(lasting, edit.CompareChangedColumns)
-	columns := edit.OmitActivityTimes(slices.Concat(lasting, shortLived))
+	slices.SortStableFunc(lasting, fromcopy.CompareChangedColumns)
+	columns := fromcopy.OmitActivityTimes(slices.Concat(lasting, shortLived))
 	return answer.Textf("Values have changed: %v.", DescribeChangedColumns(columns))
 }

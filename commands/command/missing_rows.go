@@ -6,7 +6,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/fromcopy"
 )
 
 const (
@@ -18,7 +18,7 @@ const (
 
 // MissingRows is what a live database lacks of a copy. The copy's card and the result of a restore show it alike.
 type MissingRows struct {
-	edit.Losses
+	fromcopy.Losses
 	CopyOf
 
 	namedTables []string // see PreferNamedTables
@@ -28,7 +28,7 @@ type MissingRows struct {
 func (m MissingRows) PreferNamedTables(names []string) MissingRows {
 	m.namedTables = names
 
-	var named, others []edit.TableLoss
+	var named, others []fromcopy.TableLoss
 	for _, loss := range m.Tables {
 		if m.IsNamed(loss.Table) {
 			loss.IsShortLived = false
@@ -59,7 +59,7 @@ func unquoteName(quoted string) string { return strings.ReplaceAll(quoted, `"`, 
 
 // HasLostRows ignores the tables whose rows the application probably deletes as a routine.
 func (m MissingRows) HasLostRows() bool {
-	return slices.ContainsFunc(m.Tables, func(loss edit.TableLoss) bool { return !loss.IsShortLived })
+	return slices.ContainsFunc(m.Tables, func(loss fromcopy.TableLoss) bool { return !loss.IsShortLived })
 }
 
 // DescribeTables has a line for each table with a button, one for the others, and one for each table that has fewer
@@ -85,9 +85,9 @@ func (m MissingRows) DescribeTables() []answer.Text {
 func (m MissingRows) HasTablesWithoutButton() bool { return len(m.Tables) > maxTableButtons }
 
 // JoinTableLosses returns "3 rows of cards, 1 row of boards". It counts the tables that it does not name.
-func JoinTableLosses(losses []edit.TableLoss) answer.Text {
+func JoinTableLosses(losses []fromcopy.TableLoss) answer.Text {
 	named := losses[:min(len(losses), maxNamedOtherTables)]
-	text := answer.JoinTexts(", ", ops.Map(named, func(loss edit.TableLoss) answer.Text {
+	text := answer.JoinTexts(", ", ops.Map(named, func(loss fromcopy.TableLoss) answer.Text {
 		rows := answer.FormatGroupedCount(loss.MissingRows, "row")
 		return answer.Textf("%s of %v", rows, answer.LiteralName(FormatQuotedName(loss.Table)))
 	})...)
@@ -98,7 +98,7 @@ func JoinTableLosses(losses []edit.TableLoss) answer.Text {
 	return text
 }
 
-func describeTableLoss(loss edit.TableLoss) answer.Text {
+func describeTableLoss(loss fromcopy.TableLoss) answer.Text {
 	text := answer.Textf("%s of %v %s missing", answer.FormatGroupedCount(loss.MissingRows, "row"),
 		answer.LiteralName(FormatQuotedName(loss.Table)), ops.Plural(int(loss.MissingRows), "is", "are"))
 	if loss.RelatedRows > 0 {
@@ -132,7 +132,7 @@ const restoreRowsQuestion = "Restore missing rows?"
 // ListButtons offers the table with the most probable loss first. All tables together would also bring back what the
 // application has deleted on purpose, such as used tokens and finished jobs. They come first if most tables are empty.
 func (m MissingRows) ListButtons() []answer.Button {
-	buttons := ops.Map(m.Tables[:min(len(m.Tables), maxTableButtons)], func(loss edit.TableLoss) answer.Button {
+	buttons := ops.Map(m.Tables[:min(len(m.Tables), maxTableButtons)], func(loss fromcopy.TableLoss) answer.Button {
 		return m.NewTableButton(loss.Table)
 	})
 

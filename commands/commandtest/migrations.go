@@ -19,7 +19,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
 	"github.com/dbbot/dbbot/ops/migrations/runner"
 	"github.com/dbbot/dbbot/ops/pg/toolhistory"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 	"github.com/dbbot/dbbot/ops/rules/policy"
 	"github.com/dbbot/dbbot/ops/status/postgres"
@@ -85,7 +85,7 @@ func (f fakeSession) ReadFacts(_ context.Context, names []string, steps []lint.P
 }
 
 // RunReadOnly has no rows to read.
-func (f fakeSession) RunReadOnly(context.Context, edit.TxFunc) (apply.Server, error) {
+func (f fakeSession) RunReadOnly(context.Context, relation.TxFunc) (apply.Server, error) {
 	return f.migrator.Server, nil
 }
 

@@ -16,7 +16,8 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/review/definition"
 	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
 	"github.com/dbbot/dbbot/ops/migrations/runner"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/relation"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
@@ -108,7 +109,7 @@ func (t Tools) chooseUndoSteps(
 			return nil, err
 		}
 	}
-	readSince := edit.StoreResult(&m.undo.since, reverse.ReadLaterWrites(history, reverses))
+	readSince := relation.StoreResult(&m.undo.since, reverse.ReadLaterWrites(history, reverses))
 	if _, err := session.RunReadOnly(ctx, readSince); err != nil {
 		first := slices.IndexFunc(steps, func(s planner.Step) bool { return s.File().IsGenerated })
 		if first > 0 && !errors.Is(err, ops.ErrUnavailable) { // the reverses may fit after the down files
@@ -165,7 +166,7 @@ func (t Tools) findStartOfRun(ctx context.Context, wanted wantedSteps) (string, 
 			Message: request.ID.String() + " applied no migrations to this database.",
 			Hint:    "/db migrate history names the request of each migration.",
 		}
-	case time.Since(request.RequestedAt) >= edit.UndoTTL:
+	case time.Since(request.RequestedAt) >= saved.UndoTTL:
 		return "", &ops.Error{
 			Message: request.ID.String() + " is older than a week, so it has no Undo any more.",
 			Hint:    "Merge a file that corrects it. If it has a down file, use /db migrate down.",

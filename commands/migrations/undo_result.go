@@ -13,7 +13,8 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/reverse"
 	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/relation"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
@@ -137,7 +138,7 @@ func addUndoOffer(
 	case err != nil:
 		section.Summary = answer.Textf("No Undo, because dbbot could not store the reverse: %s", answer.ErrorText(err))
 	default:
-		until := answer.MomentSpan(request.RequestedAt.Add(edit.UndoTTL))
+		until := answer.MomentSpan(request.RequestedAt.Add(saved.UndoTTL))
 		section.Summary = answer.Textf("You can undo this until %v.", until)
 		if finished < stepCount {
 			count := ops.FormatCount(finished, "finished migration")
@@ -165,7 +166,7 @@ func (t Tools) addUndoCheck(
 	var object string
 	steps := ops.Map(prepared, func(s apply.PreparedStep) planner.Step { return s.Step })
 	findDifference := reverse.FindRemainingDifference(stored.listReverses(steps))
-	_, err := session.RunReadOnly(ctx, edit.StoreResult(&object, findDifference))
+	_, err := session.RunReadOnly(ctx, relation.StoreResult(&object, findDifference))
 
 	section := answer.Section{ID: "undo_check", Title: "Schema"}
 	switch {

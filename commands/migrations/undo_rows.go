@@ -12,7 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/reverse"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
@@ -183,6 +183,6 @@ func (t Tools) readUnreturnedRows(ctx context.Context, plan MigrationPlan) (coun
 
 	session := t.Migrator.NewSession(plan.Alias)
 	defer session.Close()
-	_, err = session.RunReadOnly(ctx, edit.StoreResult(&counts, reverse.ReadUnreturnedRows(reverses)))
+	_, err = session.RunReadOnly(ctx, relation.StoreResult(&counts, reverse.ReadUnreturnedRows(reverses)))
 	return counts, err
 }

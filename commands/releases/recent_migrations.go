@@ -14,7 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/pg/effects"
 	"github.com/dbbot/dbbot/ops/pg/errorcause"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
@@ -23,7 +23,7 @@ import (
 // readUndoableRequests returns, by the names of the migrations, the requests that ran them and that can be undone.
 // It returns nothing if the requests cannot be read, because a message is useful without the button.
 func (t Tools) readUndoableRequests(ctx context.Context, s SchemaHistory) map[string]approval.Request {
-	since := time.Now().Add(-edit.UndoTTL)
+	since := time.Now().Add(-saved.UndoTTL)
 	isRecent := func(step planner.RecordedStep) bool { return step.At.After(since) }
 	steps := ops.Filter(s.migrations.RecordedSteps, isRecent)
 	if len(steps) == 0 || t.Requests == nil {

@@ -7,14 +7,14 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // CanUndo reports whether dbbot offers the command undo for a request.
 func CanUndo(r approval.Request) bool {
 	result := ReadResult(r)
-	return time.Since(r.RequestedAt) <= edit.UndoTTL && (result.CanUndoRows || result.CanUndoMigration)
+	return time.Since(r.RequestedAt) <= saved.UndoTTL && (result.CanUndoRows || result.CanUndoMigration)
 }
 
 // UndoWarning is what people confirm before they request an undo.

@@ -10,7 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
@@ -23,7 +23,8 @@ func UndoSections(ctx context.Context, reader RequestReader, targets []ops.Targe
 		return nil
 	}
 	list, _ := reader.ListRequests(ctx, approval.Filter{
-		States: []approval.State{approval.Succeeded}, Databases: parse.DatabaseNames(targets), Since: time.Now().Add(-edit.UndoTTL),
+		States:    []approval.State{approval.Succeeded},
+		Databases: parse.DatabaseNames(targets), Since: time.Now().Add(-saved.UndoTTL),
 		Limit: command.MaxSearchedRequests,
 	})
 	for _, r := range list {

@@ -12,7 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/fromcopy"
 )
 
 // The card of a copy has at most three buttons of its own: the step that most probably brings the data back, the
@@ -81,7 +81,7 @@ func (c copyComparison) mayDoubleRows() bool {
 	if !c.missing.IsEmptied {
 		restored = restored[:min(len(restored), 1)]
 	}
-	return slices.ContainsFunc(restored, func(loss edit.TableLoss) bool { return loss.RecreatedRows > 0 })
+	return slices.ContainsFunc(restored, func(loss fromcopy.TableLoss) bool { return loss.RecreatedRows > 0 })
 }
 
 // hasNamedLoss reports whether an alarm or the person has named the first table that the card offers.

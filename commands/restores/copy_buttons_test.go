@@ -12,14 +12,15 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/fromcopy"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 	"github.com/dbbot/dbbot/ops/testkit"
 )
 
-func newLosses(tables ...string) (losses edit.Losses) {
+func newLosses(tables ...string) (losses fromcopy.Losses) {
 	for _, name := range tables {
-		losses.Tables = append(losses.Tables, edit.TableLoss{Table: "public." + name, MissingRows: 213})
-		table := edit.DifferingTable{CopiedRows: 900, AreValuesCompared: true}
+		losses.Tables = append(losses.Tables, fromcopy.TableLoss{Table: "public." + name, MissingRows: 213})
+		table := fromcopy.DifferingTable{CopiedRows: 900, AreValuesCompared: true}
 		table.Table = "public." + name
 		table.MissingRows = 213
 		losses.Differing = append(losses.Differing, table)
@@ -44,7 +45,7 @@ func listSectionButtons(view answer.View) (buttons []answer.Button) {
 func TestCardOfACopyHasAtMostThreeButtonsOfItsOwn(t *testing.T) {
 	const differences = command.ShowDifferencesButtonName
 	const older = backups.TryOlderBackupButtonName
-	change := func(apply func(*edit.Losses)) fakeDifferences {
+	change := func(apply func(*fromcopy.Losses)) fakeDifferences {
 		losses := newLosses("lines", "carts", "tags", "notes")
 		apply(&losses)
 		return fakeDifferences{losses: losses}
@@ -55,36 +56,36 @@ func TestCardOfACopyHasAtMostThreeButtonsOfItsOwn(t *testing.T) {
 		differences fakeDifferences
 		want        []string
 	}{
-		{"missing rows", change(func(*edit.Losses) {}), []string{"Restore lines", differences, older}},
+		{"missing rows", change(func(*fromcopy.Losses) {}), []string{"Restore lines", differences, older}},
 		{
 			"new rows",
-			change(func(l *edit.Losses) { l.Tables[0].NewRows = 142 }),
+			change(func(l *fromcopy.Losses) { l.Tables[0].NewRows = 142 }),
 			[]string{"Restore lines", differences, older},
 		},
 		{
 			"recreated rows",
-			change(func(l *edit.Losses) { l.Tables[0].RecreatedRows = 142 }),
+			change(func(l *fromcopy.Losses) { l.Tables[0].RecreatedRows = 142 }),
 			[]string{differences, "Restore lines", older},
 		},
 		{
 			"emptied",
-			change(func(l *edit.Losses) { l.IsEmptied = true }),
+			change(func(l *fromcopy.Losses) { l.IsEmptied = true }),
 			[]string{"Restore all tables", differences, "Replace data"},
 		},
 		{
 			"emptied and seeded",
-			change(func(l *edit.Losses) {
+			change(func(l *fromcopy.Losses) {
 				l.IsEmptied = true
 				l.Tables[3].RecreatedRows = 1
 			}),
 			[]string{differences, "Restore all tables", "Replace data"},
 		},
-		{"reset", change(func(l *edit.Losses) { l.IsReset = true }), []string{"Replace data", differences, older}},
+		{"reset", change(func(l *fromcopy.Losses) { l.IsReset = true }), []string{"Replace data", differences, older}},
 		{"only changed values", withDifferingTables(newChangedTable("carts", 1)), []string{older, differences}},
 		{"no difference", fakeDifferences{}, []string{older, differences}},
 		{
 			"a dropped table",
-			fakeDifferences{losses: edit.Losses{DroppedTables: []string{"public.tags"}}},
+			fakeDifferences{losses: fromcopy.Losses{DroppedTables: []string{"public.tags"}}},
 			[]string{"Restore tags", differences, older},
 		},
 		{
@@ -140,13 +141,13 @@ func TestDifferencesEndWithTheReplacementIfNothingIsLost(t *testing.T) {
 	stored.Backups = stored.Backups[:1]
 
 	for name, tt := range map[string]struct {
-		losses edit.Losses
+		losses fromcopy.Losses
 		want   string
 	}{
-		"no difference":   {edit.Losses{}, redLast},
-		"only new rows":   {edit.Losses{Grown: []edit.ChangedTable{{Table: "public.log"}}}, redLast},
-		"not compared":    {edit.Losses{Uncompared: []edit.UncomparedTable{{Table: "public.log"}}}, redLast},
-		"a dropped table": {edit.Losses{DroppedTables: []string{"public.log"}}, "Replace data, Delete copy"},
+		"no difference":   {fromcopy.Losses{}, redLast},
+		"only new rows":   {fromcopy.Losses{Grown: []relation.ChangedTable{{Table: "public.log"}}}, redLast},
+		"not compared":    {fromcopy.Losses{Uncompared: []fromcopy.UncomparedTable{{Table: "public.log"}}}, redLast},
+		"a dropped table": {fromcopy.Losses{DroppedTables: []string{"public.log"}}, "Replace data, Delete copy"},
 	} {
 		tools, _ := createCopyFromStore(t, stored, fakeDifferences{losses: tt.losses})
 		view := Ask(t, tools, command.UnrestrictedAsker, "restore copy="+comparedCopy).Short
@@ -172,7 +173,7 @@ func TestFailedComparisonStillOffersTheWholeCopy(t *testing.T) {
 
 func TestCardAndExampleLeaveOutTimesOfActivity(t *testing.T) {
 	tickets := newChangedTable("tickets", 2)
-	updatedAt := edit.ChangedColumn{Name: "updatedAt", Rows: 40, IsActivityTime: true}
+	updatedAt := relation.ChangedColumn{Name: "updatedAt", Rows: 40, IsActivityTime: true}
 	tickets.ChangedColumns = append(tickets.ChangedColumns, updatedAt)
 
 	tools, card := createComparedCopy(t, withDifferingTables(tickets))
@@ -181,14 +182,14 @@ func TestCardAndExampleLeaveOutTimesOfActivity(t *testing.T) {
 	expectText(t, table, `"columns=column_0,column_1" where <condition>`)
 	expectText(t, table, "updatedAt has changed in 40")
 
-	tickets.ChangedColumns = []edit.ChangedColumn{updatedAt}
+	tickets.ChangedColumns = []relation.ChangedColumn{updatedAt}
 	_, card = createComparedCopy(t, withDifferingTables(tickets))
 	expectText(t, card.FormatText(), "Values have changed: tickets.updatedAt in 40 rows.")
 }
 
 func TestDifferencesNameATypeThatCannotHoldTheOldValues(t *testing.T) {
 	tickets := newChangedTable("tickets", 1)
-	tickets.NarrowedColumns = []edit.NarrowedColumn{{Name: "column_0", OldType: "numeric", NewType: "real"}}
+	tickets.NarrowedColumns = []relation.NarrowedColumn{{Name: "column_0", OldType: "numeric", NewType: "real"}}
 
 	tools, _ := createComparedCopy(t, withDifferingTables(tickets))
 	table := Ask(t, tools, command.UnrestrictedAsker, "restore copy="+comparedCopy).Short.FormatText()

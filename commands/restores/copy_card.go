@@ -14,7 +14,8 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/fromcopy"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 )
 
 const (
@@ -95,7 +96,7 @@ func (t Tools) addLosses(ctx context.Context, compared *copyComparison, database
 	compared.isCompared = true
 	compared.rowCounts.DroppedTables = nil // the losses have them
 	compared.rowCounts.MissingTables = ops.Filter(compared.rowCounts.MissingTables, func(name string) bool {
-		return !slices.ContainsFunc(missing.Renamed, func(rename edit.Rename) bool {
+		return !slices.ContainsFunc(missing.Renamed, func(rename relation.Rename) bool {
 			return command.FormatQuotedName(rename.New) == command.FormatQuotedName(name)
 		})
 	})
@@ -207,19 +208,19 @@ func (c copyComparison) describeValues() []answer.Text {
 	}
 
 	lines := answer.NonEmptyTexts(c.missing.DescribeChangedValues(), DescribeUnreadBackup(c.missing.backupFault))
-	large := ops.Filter(c.missing.Differing, func(t edit.DifferingTable) bool { return !t.AreValuesCompared })
+	large := ops.Filter(c.missing.Differing, func(t fromcopy.DifferingTable) bool { return !t.AreValuesCompared })
 	if len(large) == 0 {
 		return lines
 	}
 
-	names := ops.Map(large, func(t edit.DifferingTable) string { return command.FormatQuotedName(t.Table) })
+	names := ops.Map(large, func(t fromcopy.DifferingTable) string { return command.FormatQuotedName(t.Table) })
 	const text = "The values of %v were not compared, because that takes long."
 	return append(lines, answer.Textf(text, answer.LiteralNames(names)))
 }
 
 // isUnchanged reports whether dbbot has compared all rows and values, and the copy has nothing that is lost.
 func (c copyComparison) isUnchanged() bool {
-	mayHaveLostValues := func(t edit.DifferingTable) bool {
+	mayHaveLostValues := func(t fromcopy.DifferingTable) bool {
 		return t.ChangedRows > 0 || !t.AreValuesCompared || len(t.DroppedColumns) > 0
 	}
 	isComplete := c.missing.hasValues && len(c.missing.Uncompared)+len(c.missing.withoutRows) == 0
@@ -228,7 +229,7 @@ func (c copyComparison) isUnchanged() bool {
 
 // hasNoLostRows is false if dbbot could not compare the copy, or if it lacks the rows of some tables.
 func (c copyComparison) hasNoLostRows() bool {
-	hasShrunk := func(table edit.UncomparedTable) bool { return table.FewerRows > 0 }
+	hasShrunk := func(table fromcopy.UncomparedTable) bool { return table.FewerRows > 0 }
 	isComplete := c.isCompared && !c.missing.isPartial && !slices.ContainsFunc(c.missing.Uncompared, hasShrunk)
 	return isComplete && !c.missing.HasLostRows() && !c.missing.IsReset && len(c.missing.DroppedTables) == 0
 }
@@ -240,7 +241,7 @@ func (c copyComparison) describeNoLoss() answer.Text {
 		text = answer.PlainText("No other row of this copy is missing")
 	}
 
-	names := ops.Map(c.missing.Uncompared, func(t edit.UncomparedTable) string {
+	names := ops.Map(c.missing.Uncompared, func(t fromcopy.UncomparedTable) string {
 		return command.FormatQuotedName(t.Table)
 	})
 	names = append(names, ops.Map(c.missing.withoutRows.ListNames(), command.FormatQuotedName)...)

@@ -11,7 +11,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/fromcopy"
 	"github.com/dbbot/dbbot/ops/status/postgres"
 )
 
@@ -82,7 +82,7 @@ func (t Tools) addBackupToCopy(ctx context.Context, found TemporaryCopy) (compar
 
 // compareCopy reads both databases.
 func (t Tools) compareCopy(
-	ctx context.Context, found comparableCopy, scope edit.Scope,
+	ctx context.Context, found comparableCopy, scope fromcopy.Scope,
 ) (compared comparedCopy, err error) {
 	compared = comparedCopy{isPartial: found.IsPartial, hasValues: scope.WithValues, withoutRows: found.WithoutRows}
 	compared.CopyOf = found.copyOf()
@@ -136,12 +136,12 @@ const valueSearchTimeout = 90 * time.Second
 // compareValuesOrKeys still finds the missing rows if the server fails at the values of all tables.
 func (t Tools) compareValuesOrKeys(ctx context.Context, found comparableCopy, table string) (comparedCopy, error) {
 	if table != "" {
-		return t.compareCopy(ctx, found, edit.Scope{Table: table, WithValues: true})
+		return t.compareCopy(ctx, found, fromcopy.Scope{Table: table, WithValues: true})
 	}
 
 	valuesCtx, cancelValues := context.WithTimeout(ctx, valueSearchTimeout)
 	defer cancelValues()
-	compared, err := t.compareCopy(valuesCtx, found, edit.Scope{WithValues: true})
+	compared, err := t.compareCopy(valuesCtx, found, fromcopy.Scope{WithValues: true})
 	if err == nil || ctx.Err() != nil {
 		return compared, err
 	}
@@ -150,7 +150,7 @@ func (t Tools) compareValuesOrKeys(ctx context.Context, found comparableCopy, ta
 
 	keysCtx, cancelKeys := context.WithTimeout(ctx, lossSearchTimeout)
 	defer cancelKeys()
-	compared, err = t.compareCopy(keysCtx, found, edit.Scope{})
+	compared, err = t.compareCopy(keysCtx, found, fromcopy.Scope{})
 	compared.valuesErr = valuesErr
 	return compared, err
 }

@@ -13,7 +13,8 @@ import (
 	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup/service"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/fromcopy"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 	"github.com/dbbot/dbbot/ops/testkit"
 )
 
@@ -24,38 +25,38 @@ const (
 
 // fakeDifferences answers for all tables, or for the selected one.
 type fakeDifferences struct {
-	losses            edit.Losses
+	losses            fromcopy.Losses
 	valuesErr, allErr error
 }
 
 func (f fakeDifferences) FindLosses(
-	_ context.Context, _, _, _ string, _ int64, scope edit.Scope,
-) (edit.Losses, error) {
+	_ context.Context, _, _, _ string, _ int64, scope fromcopy.Scope,
+) (fromcopy.Losses, error) {
 	if scope.WithValues && f.valuesErr != nil {
-		return edit.Losses{}, f.valuesErr
+		return fromcopy.Losses{}, f.valuesErr
 	}
 
 	losses := f.losses
-	losses.Differing = ops.Filter(losses.Differing, func(table edit.DifferingTable) bool {
+	losses.Differing = ops.Filter(losses.Differing, func(table fromcopy.DifferingTable) bool {
 		return scope.Table == "" || scope.Table == table.Table
 	})
 	losses.ComparedTables += len(losses.Differing)
 	return losses, f.allErr
 }
 
-func newChangedTable(name string, columns int) edit.DifferingTable {
-	table := edit.DifferingTable{CopiedRows: 50, AreValuesCompared: true}
+func newChangedTable(name string, columns int) fromcopy.DifferingTable {
+	table := fromcopy.DifferingTable{CopiedRows: 50, AreValuesCompared: true}
 	table.Table = "public." + name
 	table.ChangedRows = 7
 	for i := range columns {
-		column := edit.ChangedColumn{Name: fmt.Sprint("column_", i), Rows: 7}
+		column := relation.ChangedColumn{Name: fmt.Sprint("column_", i), Rows: 7}
 		table.ChangedColumns = append(table.ChangedColumns, column)
 	}
 	return table
 }
 
-func withDifferingTables(tables ...edit.DifferingTable) fakeDifferences {
-	return fakeDifferences{losses: edit.Losses{Differing: tables}}
+func withDifferingTables(tables ...fromcopy.DifferingTable) fakeDifferences {
+	return fakeDifferences{losses: fromcopy.Losses{Differing: tables}}
 }
 
 // createComparedCopy returns the short form of the copy's card.
@@ -84,8 +85,8 @@ func findButton(card answer.View, name string) (answer.Button, bool) {
 }
 
 func TestOlderBackupIsGreenOnlyIfAllValuesAreEqual(t *testing.T) {
-	tooLarge := edit.DifferingTable{TableDifference: edit.TableDifference{Table: "public.events"}}
-	withoutKey := edit.Losses{Uncompared: []edit.UncomparedTable{{Table: "public.log"}}}
+	tooLarge := fromcopy.DifferingTable{TableDifference: relation.TableDifference{Table: "public.events"}}
+	withoutKey := fromcopy.Losses{Uncompared: []fromcopy.UncomparedTable{{Table: "public.log"}}}
 
 	for wantText, tt := range map[string]struct {
 		differences fakeDifferences
@@ -114,8 +115,8 @@ func TestOlderBackupIsGreenOnlyIfAllValuesAreEqual(t *testing.T) {
 }
 
 func TestCardPointsToOlderDataOnlyIfTheCopyCannotHelp(t *testing.T) {
-	shrunk := []edit.UncomparedTable{{Table: "public.log", Reason: "it has no primary key", FewerRows: 5}}
-	renamed := []edit.Rename{{Old: "public.coupons", New: "public.vouchers"}}
+	shrunk := []fromcopy.UncomparedTable{{Table: "public.log", Reason: "it has no primary key", FewerRows: 5}}
+	renamed := []relation.Rename{{Old: "public.coupons", New: "public.vouchers"}}
 
 	for _, tt := range []struct {
 		differences    fakeDifferences
@@ -124,8 +125,8 @@ func TestCardPointsToOlderDataOnlyIfTheCopyCannotHelp(t *testing.T) {
 		{fakeDifferences{}, "that happened earlier", "look at the differences"},
 		{withDifferingTables(newChangedTable("carts", 1)), "look at the differences", "that happened earlier"},
 		{fakeDifferences{valuesErr: ops.ErrUnavailable}, "look at the differences", "that happened earlier"},
-		{fakeDifferences{losses: edit.Losses{Uncompared: shrunk}}, "log has 5 rows fewer", "No row of this"},
-		{fakeDifferences{losses: edit.Losses{Renamed: renamed}}, "coupons is now called vouchers", "not in the"},
+		{fakeDifferences{losses: fromcopy.Losses{Uncompared: shrunk}}, "log has 5 rows fewer", "No row of this"},
+		{fakeDifferences{losses: fromcopy.Losses{Renamed: renamed}}, "coupons is now called vouchers", "not in the"},
 	} {
 		_, card := createComparedCopy(t, tt.differences)
 		text := strings.Join(strings.Fields(card.FormatText()), " ")
@@ -136,7 +137,7 @@ func TestCardPointsToOlderDataOnlyIfTheCopyCannotHelp(t *testing.T) {
 }
 
 func TestButtonsReachEveryChangedColumnOfEveryTable(t *testing.T) {
-	var tables []edit.DifferingTable
+	var tables []fromcopy.DifferingTable
 	for i := range 23 {
 		tables = append(tables, newChangedTable(fmt.Sprint("table_", i), 1+i))
 	}
@@ -201,7 +202,7 @@ func TestOnlyPeopleWhoMayMakeACopyMayCompareIt(t *testing.T) {
 }
 
 func TestTitleWithoutDifferencesCoversOnlyTheComparedTable(t *testing.T) {
-	tools, _ := createComparedCopy(t, fakeDifferences{losses: edit.Losses{ComparedTables: 1}})
+	tools, _ := createComparedCopy(t, fakeDifferences{losses: fromcopy.Losses{ComparedTables: 1}})
 
 	for table, want := range map[string]string{
 		"":                     "Each row of the copy still exists, with the same values",

@@ -8,7 +8,8 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/fromcopy"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 )
 
 // entriesPerPage fits the size of a message, also with long names and a question before each request.
@@ -100,8 +101,8 @@ func (d differencesView) addOverview(short *answer.View, entries []differenceEnt
 }
 
 func (d differencesView) countDifferingTables() int {
-	compared := ops.Filter(d.Differing, edit.DifferingTable.Differs)
-	shrunk := ops.Filter(d.Uncompared, func(t edit.UncomparedTable) bool { return t.FewerRows > 0 })
+	compared := ops.Filter(d.Differing, fromcopy.DifferingTable.Differs)
+	shrunk := ops.Filter(d.Uncompared, func(t fromcopy.UncomparedTable) bool { return t.FewerRows > 0 })
 	return len(compared) + len(shrunk) + len(d.DroppedTables)
 }
 
@@ -157,7 +158,7 @@ func formatTableHeading(quoted string) answer.Span {
 	return answer.StrongSpan(answer.ShortName(command.FormatQuotedName(quoted)))
 }
 
-func describeDifferingTable(table edit.DifferingTable) answer.Text {
+func describeDifferingTable(table fromcopy.DifferingTable) answer.Text {
 	var parts []answer.Text
 	if table.RenamedFrom != "" {
 		oldName := answer.LiteralName(command.FormatQuotedName(table.RenamedFrom))
@@ -179,13 +180,13 @@ func describeDifferingTable(table edit.DifferingTable) answer.Text {
 	return answer.JoinTexts(" ", parts...)
 }
 
-func formatMissingRows(table edit.DifferingTable) string {
+func formatMissingRows(table fromcopy.DifferingTable) string {
 	return fmt.Sprintf("%s of %s %s missing", answer.GroupThousands(table.MissingRows),
 		answer.FormatGroupedCount(table.CopiedRows, "row"), ops.Plural(int(table.MissingRows), "is", "are"))
 }
 
-func describeDroppedColumns(table edit.DifferingTable) answer.Text {
-	names := ops.Map(table.DroppedColumns, func(c edit.DroppedColumn) string { return c.Name })
+func describeDroppedColumns(table fromcopy.DifferingTable) answer.Text {
+	names := ops.Map(table.DroppedColumns, func(c relation.DroppedColumn) string { return c.Name })
 	return answer.Textf("Only the copy has %v.", answer.LiteralNames(names))
 }
 
@@ -199,7 +200,7 @@ func (d differencesView) describeGrownTables() answer.Text {
 	}
 
 	named := d.Grown[:min(len(d.Grown), maxNamedGrownTables)]
-	text := answer.JoinTexts(", ", ops.Map(named, func(table edit.ChangedTable) answer.Text {
+	text := answer.JoinTexts(", ", ops.Map(named, func(table relation.ChangedTable) answer.Text {
 		name := answer.LiteralName(command.FormatQuotedName(table.Table))
 		return answer.Textf("%s in %v", answer.GroupThousands(table.Rows), name)
 	})...)
@@ -242,7 +243,7 @@ func (d differencesView) describeGaps() (lines []answer.Text) {
 	return append(lines, answer.NonEmptyTexts(DescribeUnreadBackup(d.backupFault))...)
 }
 
-func (d differencesView) addTable(short *answer.View, table edit.DifferingTable) {
+func (d differencesView) addTable(short *answer.View, table fromcopy.DifferingTable) {
 	name := answer.ShortName(command.FormatQuotedName(table.Table))
 	var counts []string
 	if table.MissingRows > 0 {
@@ -265,7 +266,7 @@ func (d differencesView) addTable(short *answer.View, table edit.DifferingTable)
 	short.Title = name + " has " + answer.JoinNonEmpty(", ", counts...)
 }
 
-func (d differencesView) addMissingRows(short *answer.View, table edit.DifferingTable) {
+func (d differencesView) addMissingRows(short *answer.View, table fromcopy.DifferingTable) {
 	newRows := command.DescribeNewRows(table.NewRows, table.RecreatedRows)
 	lines := []answer.Text{answer.JoinTexts(" ", answer.Textf("%s.", formatMissingRows(table)), newRows)}
 	if table.RecreatedRows > 0 {
@@ -278,11 +279,11 @@ func (d differencesView) addMissingRows(short *answer.View, table edit.Differing
 	short.AddParagraph(ops.NoSeverity, lines...).Buttons = []answer.Button{button}
 }
 
-func (d differencesView) addColumns(short *answer.View, table edit.DifferingTable) {
-	entries := ops.Map(table.ChangedColumns, func(column edit.ChangedColumn) differenceEntry {
+func (d differencesView) addColumns(short *answer.View, table fromcopy.DifferingTable) {
+	entries := ops.Map(table.ChangedColumns, func(column relation.ChangedColumn) differenceEntry {
 		line := answer.Textf("%v has changed in %s of %s.", answer.LiteralName(column.Name),
 			answer.GroupThousands(column.Rows), answer.FormatGroupedCount(table.CopiedRows, "row"))
-		isThis := func(c edit.NarrowedColumn) bool { return c.Name == column.Name }
+		isThis := func(c relation.NarrowedColumn) bool { return c.Name == column.Name }
 		if narrowed, isNarrowed := ops.Find(table.NarrowedColumns, isThis); isNarrowed {
 			const text = "%v Its type has changed from %v to %v, which cannot hold all old values. " +
 				"To get them back, first widen the type with a migration. Then restore the column."
@@ -297,7 +298,7 @@ func (d differencesView) addColumns(short *answer.View, table edit.DifferingTabl
 	short.Notes = append(short.Notes, answer.Textf(text, answer.LiteralSpan(line+command.ConditionPlaceholder)))
 }
 
-func (d differencesView) newColumnButton(table edit.DifferingTable, column string) answer.Button {
+func (d differencesView) newColumnButton(table fromcopy.DifferingTable, column string) answer.Button {
 	name := answer.ShortName(column)
 	effect := name + " gets its values from the copy. That overwrites its later edits too. Other columns do not change."
 	return answer.Button{

@@ -15,7 +15,7 @@ import (
 	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/fromcopy"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
@@ -69,12 +69,12 @@ func TestRewindLookCreatesTemporaryCopy(t *testing.T) {
 type fakeLosses string
 
 func (f fakeLosses) FindLosses(
-	context.Context, string, string, string, int64, edit.Scope,
-) (edit.Losses, error) {
-	tables := ops.Map(strings.Fields(string(f)), func(table string) edit.TableLoss {
-		return edit.TableLoss{Table: "public." + table, MissingRows: 396}
+	context.Context, string, string, string, int64, fromcopy.Scope,
+) (fromcopy.Losses, error) {
+	tables := ops.Map(strings.Fields(string(f)), func(table string) fromcopy.TableLoss {
+		return fromcopy.TableLoss{Table: "public." + table, MissingRows: 396}
 	})
-	return edit.Losses{Tables: tables}, nil
+	return fromcopy.Losses{Tables: tables}, nil
 }
 
 // The application may have deleted the rows of other tables itself.

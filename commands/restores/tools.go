@@ -12,7 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/service"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/fromcopy"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
@@ -29,8 +29,8 @@ type Tools struct {
 type LossFinder interface {
 	// FindLosses takes an empty host if the copy is on the same server, and the LastFileNode of its backup or 0.
 	FindLosses(
-		ctx context.Context, database, copyName, host string, lastFileNode int64, scope edit.Scope,
-	) (edit.Losses, error)
+		ctx context.Context, database, copyName, host string, lastFileNode int64, scope fromcopy.Scope,
+	) (fromcopy.Losses, error)
 }
 
 // Restorer restores backups. Its errors are *ops.Error, or wrap ops.ErrUnavailable, ops.ErrOutcomeUnclear or the

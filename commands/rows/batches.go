@@ -14,7 +14,9 @@ import (
 	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/runner"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/batch"
+	"github.com/dbbot/dbbot/ops/rows/fix"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 	"github.com/dbbot/dbbot/ops/rules/policy"
 )
@@ -23,7 +25,7 @@ import (
 
 // batchPlan is the part of a plan that only a statement in batches has.
 type batchPlan struct {
-	edit.BatchStart
+	batch.Start
 	Table         string   `json:"table"`
 	DeletedTables []string `json:"deletes,omitempty"`
 	CountsMatches bool     `json:"counts,omitempty"` // no row should match afterwards
@@ -60,7 +62,7 @@ func (t Tools) planBatches(
 	statement.MayShowKeys = t.Policy.ShowsRowKeys(wanted.target)
 	statement.StartsOver = wanted.position == resetsPosition
 	card := batchCard{wantedStatement: wanted}
-	server, err := session.RunReadOnly(ctx, edit.StoreResult(&card.BatchPreview, statement.PreviewBatches))
+	server, err := session.RunReadOnly(ctx, relation.StoreResult(&card.Preview, batch.PreviewRun(statement)))
 	if err != nil {
 		return planned, err
 	}
@@ -91,7 +93,7 @@ func (t Tools) planBatches(
 	plan.Triggers = card.TriggerEffect
 	plan.RelatedTables = card.listRelatedTables()
 	plan.Batches = batchPlan{
-		BatchStart:    edit.BatchStart{Earlier: card.Position.Request, Continues: card.continues()},
+		Start:         batch.Start{Earlier: card.Position.Request, Continues: card.continues()},
 		Table:         card.Table,
 		DeletedTables: card.DeletedTables,
 		CountsMatches: card.ExcludesChangedRow,
@@ -195,7 +197,7 @@ func (t Tools) findBatchRequest(ctx context.Context, database string, id approva
 }
 
 // describeFirstBackup names the copy from before the first batch. It is nil if there is none, or if it is too old.
-func (t Tools) describeFirstBackup(ctx context.Context, database string, position edit.Position) answer.Text {
+func (t Tools) describeFirstBackup(ctx context.Context, database string, position fix.Position) answer.Text {
 	first, err := t.findBatchRequest(ctx, database, approval.RequestID(position.FirstRequest))
 	if err != nil || time.Since(first.StartedAt) > maxFirstBackupAge { // dbbot then takes another one
 		return nil

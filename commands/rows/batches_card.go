@@ -12,14 +12,14 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/batch"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // batchCard has what approvers of a statement in batches must know.
 type batchCard struct {
 	wantedStatement
-	edit.BatchPreview
+	batch.Preview
 	review migrations.StatementReview
 
 	// Since the unfinished run began, these have returned rows of its table, or changed its columns.
@@ -175,7 +175,7 @@ func (b batchCard) describeRelatedRows() (lines []answer.Text) {
 
 func (b batchCard) describeRun() []answer.Text {
 	work := lint.EstimateRowChange(b.Tag, b.Keys, b.Rows, b.Indexes)
-	work += time.Duration(float64(work) * float64(b.RoundTrip) / float64(edit.BatchTime))
+	work += time.Duration(float64(work) * float64(b.RoundTrip) / float64(batch.TargetTime))
 	duration := migrations.FormatApproximateDuration(work)
 	var further []string
 	if b.takesBackup {

@@ -12,7 +12,9 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/runner"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/batch"
+	"github.com/dbbot/dbbot/ops/rows/fix"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
@@ -24,14 +26,14 @@ func (t Tools) runBatches(ctx context.Context, plan rowChangePlan, run runner.Ru
 	request := run.Request
 	statement := plan.listRowStatements()[0]
 	statement.MayShowKeys = t.Policy.ShowsRowKeys(request.Target)
-	run.Steps[0].RunInstead = statement.StartBatches(int64(request.ID), plan.Batches.BatchStart)
+	run.Steps[0].RunInstead = batch.StartRun(statement, int64(request.ID), plan.Batches.Start)
 	start := run
 	start.Progress = func(string, int64, int64) { run.Progress("preparing the batches", 0, 0) }
 	if report, err := t.Statements.RunSteps(ctx, start); err != nil {
 		return migrations.BuildBlockedView(plan.Alias, report), err
 	}
 
-	batches := edit.BatchRun{
+	batches := batch.Run{
 		Statement:     statement,
 		Request:       int64(request.ID),
 		CountsMatches: plan.Batches.CountsMatches,
@@ -42,7 +44,7 @@ func (t Tools) runBatches(ctx context.Context, plan rowChangePlan, run runner.Ru
 		return t.finishedBatchesView(ctx, request, plan, result), nil
 	}
 
-	if errors.Is(err, edit.ErrTableReplaced) {
+	if errors.Is(err, batch.ErrTableReplaced) {
 		const text = "It had changed %s before. Resume finds out where the table is now, or asks you."
 		rest := answer.Textf(text, answer.FormatGroupedCount(result.ChangedRows, "row"))
 		title := "Stopped the batches on " + formatTableName(plan.Batches.Table)
@@ -68,10 +70,10 @@ func (b batchEstimates) estimateRemainingBytes(passedKeys int64) int64 {
 }
 
 // newBatchReporter shows the changed rows, and the time that the remaining keys will need.
-func (r rowChangePlan) newBatchReporter(progress ops.Progress) func(edit.Position, int64, string) {
+func (r rowChangePlan) newBatchReporter(progress ops.Progress) func(fix.Position, int64, string) {
 	var rows string
 	withTime := command.WithRemainingTime(func(phase string, done, total int64) { progress(rows+phase, done, total) })
-	return func(position edit.Position, passedKeys int64, waitsFor string) {
+	return func(position fix.Position, passedKeys int64, waitsFor string) {
 		rows = answer.FormatGroupedCount(position.ChangedRows, "row")
 		phase := " done"
 		if waitsFor != "" {
@@ -84,12 +86,12 @@ func (r rowChangePlan) newBatchReporter(progress ops.Progress) func(edit.Positio
 // readFinalPosition first ends the sessions of the request. The position is zero if the request has not begun.
 func (t Tools) readFinalPosition(
 	ctx context.Context, request approval.Request, plan rowChangePlan,
-) (position edit.Position, _ error) {
+) (position fix.Position, _ error) {
 	run, err := t.Statements.InspectOrphanedRun(ctx, plan.Alias, request, 1)
 	if err != nil || run.Outcome == apply.NoStepDone {
 		return position, err
 	}
-	read := edit.StoreResult(&position, plan.listRowStatements()[0].ReadPosition)
+	read := relation.StoreResult(&position, plan.listRowStatements()[0].ReadPosition)
 	_, err = t.Statements.RunReadOnly(ctx, plan.Alias, read)
 	return position, err
 }

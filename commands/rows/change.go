@@ -17,7 +17,9 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/runner"
 	"github.com/dbbot/dbbot/ops/pg/script"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/fix"
+	"github.com/dbbot/dbbot/ops/rows/fromcopy"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
@@ -73,10 +75,11 @@ func (t Tools) runStatementOrRestoreRows(
 	request := run.Request
 	progress := serializeProgress(run.Progress)
 	step, statement := plan.asMigrationStep()
-	undoTable, maxRows := edit.UndoTable{Request: int64(request.ID), RequestedAt: request.RequestedAt}, maxApprovedRows(plan.RowCount)
+	maxRows := maxApprovedRows(plan.RowCount)
+	undoTable := saved.UndoTable{Request: int64(request.ID), RequestedAt: request.RequestedAt}
 	undoTable = undoTable.WithProgress(command.WithRemainingTime(progress))
 
-	var result edit.ChangeResult
+	var result saved.ChangeResult
 	var otherBackups backups.OtherBackups
 	var source copySource
 	switch {
@@ -87,21 +90,22 @@ func (t Tools) runStatementOrRestoreRows(
 			return answer.View{}, err
 		}
 		defer source.Close(context.WithoutCancel(ctx))
-		step.RunInstead = undoTable.RestoreFromCopy(source.CopyConnection, plan.selection(), maxRows, &result)
+		step.RunInstead = fromcopy.Restore(undoTable, source.Connection, plan.selection(), maxRows, &result)
 		if len(plan.Columns) == 0 && source.backup.ID != "" {
 			otherBackups = backups.FindOtherBackups(ctx, t.BackupReader, plan.Alias, source.backup.ID)
 			otherBackups.Previous = backups.ListOlderBackups(ctx, t.BackupReader, plan.Alias, source.backup.ID)
 		}
 	case plan.UndoTable.Request != 0:
-		step.RunInstead = undoTable.UndoChanges(plan.UndoTable, plan.IncludeChanged, maxRows, &result)
+		step.RunInstead = fromcopy.UndoChanges(undoTable, plan.UndoTable, plan.IncludeChanged, maxRows, &result)
 	case plan.Series != 0:
 		series, approved, err := t.findOpenSeries(ctx, plan.Series, request.Target)
 		if err != nil {
 			return answer.View{}, err
 		}
-		step.RunInstead = undoTable.RunInSeries(seriesUndoTable(series), approved.limits(), plan.listRowStatements(), maxRows, &result)
+		step.RunInstead = fix.RunInSeries(undoTable, seriesUndoTable(series),
+			approved.limits(), plan.listRowStatements(), maxRows, &result)
 	case statement.Kind() == script.KindRows:
-		step.RunInstead = undoTable.SaveRowsThenRunStatements(plan.listRowStatements(), maxRows, &result)
+		step.RunInstead = fix.SaveRowsThenRun(undoTable, plan.listRowStatements(), maxRows, &result)
 	}
 	if plan.SQL != "" && step.RunInstead != nil {
 		step.RunInstead = t.recordDeletedKeys(undoTable, step.RunInstead)
@@ -121,7 +125,7 @@ func (t Tools) runStatementOrRestoreRows(
 	}
 	if plan.UndoSQL == "" && statement.Node.GetIndexStmt() != nil {
 		// If this fails, the view only lacks the button that drops the index.
-		_, _ = t.Statements.RunReadOnly(ctx, plan.Alias, edit.FindDropOfNewIndex(statement.Node, &plan.UndoSQL))
+		_, _ = t.Statements.RunReadOnly(ctx, plan.Alias, fix.FindDropOfNewIndex(statement.Node, &plan.UndoSQL))
 	}
 
 	recordErr := t.recordRestoredTables(ctx, plan, source, result.Inserted)
@@ -176,7 +180,7 @@ func (t Tools) endAndInspectOrphanedRowChange(ctx context.Context, request appro
 
 // copySource is a connection to a copy, and the backup from which dbbot has made it.
 type copySource struct {
-	edit.CopyConnection
+	fromcopy.Connection
 	backup        backup.Backup // zero for a copy at the provider, or if the backup was deleted since
 	backupFault   *ops.Error    // why it could not be read otherwise
 	partialCopyOf backup.ID     // empty if the copy has the rows of all tables
@@ -206,7 +210,7 @@ func (t Tools) connectToTemporaryCopy(ctx context.Context, plan rowChangePlan) (
 		}
 	}
 
-	source.CopyConnection, err = t.Statements.ConnectToCopy(ctx, plan.Alias, plan.CopyName, found.ProviderHost)
+	source.Connection, err = t.Statements.ConnectToCopy(ctx, plan.Alias, plan.CopyName, found.ProviderHost)
 	if err != nil {
 		return source, err
 	}

@@ -6,7 +6,8 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/fromcopy"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 )
 
 // This file has the sentences about rows, foreign keys and triggers that statements, undos and restores share. They name every
@@ -38,19 +39,19 @@ func formatTablesInTitle(quoted []string) string {
 	return strings.Join(ops.Map(quoted, formatTableName), " and ")
 }
 
-func namesOfTables(tables []edit.ChangedTable) []string {
-	return ops.Map(tables, func(t edit.ChangedTable) string { return t.Table })
+func namesOfTables(tables []relation.ChangedTable) []string {
+	return ops.Map(tables, func(t relation.ChangedTable) string { return t.Table })
 }
 
 // joinRowCounts returns "2 rows of users and 1 row of teams".
-func joinRowCounts(tables []edit.ChangedTable) answer.Text {
-	return answer.JoinList(" and ", ops.Map(tables, func(t edit.ChangedTable) answer.Text {
+func joinRowCounts(tables []relation.ChangedTable) answer.Text {
+	return answer.JoinList(" and ", ops.Map(tables, func(t relation.ChangedTable) answer.Text {
 		return answer.Textf("%s of %v", answer.FormatGroupedCount(t.Rows, "row"), tableNameSpan(t.Table))
 	}))
 }
 
 // describeRowsByTable returns joinRowCounts as a sentence, or nil without tables.
-func describeRowsByTable(tables []edit.ChangedTable) answer.Text {
+func describeRowsByTable(tables []relation.ChangedTable) answer.Text {
 	if len(tables) == 0 {
 		return nil
 	}
@@ -58,10 +59,10 @@ func describeRowsByTable(tables []edit.ChangedTable) answer.Text {
 }
 
 // describeReferencingRows says what foreign keys do with other rows.
-func describeReferencingRows(tables []edit.ReferencingTable) (lines []answer.Text) {
-	var deleted, changed []edit.ChangedTable
+func describeReferencingRows(tables []relation.ReferencingTable) (lines []answer.Text) {
+	var deleted, changed []relation.ChangedTable
 	for _, t := range tables {
-		rows := edit.ChangedTable{Table: t.Table, Rows: t.Rows}
+		rows := relation.ChangedTable{Table: t.Table, Rows: t.Rows}
 		if t.Deleted {
 			deleted = append(deleted, rows)
 		} else {
@@ -87,7 +88,7 @@ func newSentenceSection(id, title string, severity ops.Severity, lines []answer.
 }
 
 // triggerSection says which tables triggers may change, and whether an undo restores them. It is nil if they change none.
-func triggerSection(names []string, effect edit.TriggerEffect) *answer.Section {
+func triggerSection(names []string, effect relation.TriggerEffect) *answer.Section {
 	subject := answer.PlainText("A function")
 	if len(names) > 0 {
 		subject = answer.Textf("%s %v", ops.Plural(len(names), "The trigger", "The triggers"), answer.LiteralNames(names))
@@ -116,7 +117,7 @@ func triggerSection(names []string, effect edit.TriggerEffect) *answer.Section {
 }
 
 // describeTriggerTables names the tables whose changes by triggers dbbot has not saved. It returns nil if there are none.
-func describeTriggerTables(effect edit.TriggerEffect) answer.Text {
+func describeTriggerTables(effect relation.TriggerEffect) answer.Text {
 	switch {
 	case effect.IsIncomplete:
 		return answer.JoinTexts(" or ", joinTableNames(effect.Unsaved), answer.PlainText("other tables"))
@@ -127,7 +128,7 @@ func describeTriggerTables(effect edit.TriggerEffect) answer.Text {
 }
 
 // addWriteEffects says what else happens when dbbot restores rows.
-func addWriteEffects(view *answer.View, write edit.WritePreview) {
+func addWriteEffects(view *answer.View, write fromcopy.WritePreview) {
 	related := describeReferencingRows(write.ReferencingTables)
 	view.AddResults(newSentenceSection("related_rows", "Related rows", ops.Warning, related))
 	view.AddResults(triggerSection(write.RunningTriggers, write.TriggerEffect))
@@ -143,6 +144,6 @@ func addWriteEffects(view *answer.View, write edit.WritePreview) {
 	}
 }
 
-func namesOfReferencingTables(tables []edit.ReferencingTable) []string {
-	return slices.Compact(ops.Map(tables, func(t edit.ReferencingTable) string { return t.Table }))
+func namesOfReferencingTables(tables []relation.ReferencingTable) []string {
+	return slices.Compact(ops.Map(tables, func(t relation.ReferencingTable) string { return t.Table }))
 }

@@ -11,8 +11,10 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/pg/script"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/fix"
+	"github.com/dbbot/dbbot/ops/rows/fromcopy"
 	"github.com/dbbot/dbbot/ops/rows/query"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 )
 
 // This file keeps people from testing values in private. Only the requester sees a refusal, and "No row matches" tells
@@ -75,8 +77,8 @@ func (t Tools) refuseRestoreWithoutTellingValues(
 ) (planned command.PlannedChange[rowChangePlan], _ error) {
 	selection := plan.selection()
 	selection.SkipsRows = true
-	var preview edit.CopyPreview
-	read := edit.StoreResult(&preview, source.PreviewRestore(selection))
+	var preview fromcopy.Preview
+	read := relation.StoreResult(&preview, source.PreviewRestore(selection))
 	server, err := t.Statements.RunReadOnly(ctx, plan.Alias, read)
 	if err != nil {
 		return planned, plan.explainMisfits(err)
@@ -114,8 +116,8 @@ func mayTellValues(err error) bool {
 
 func (t Tools) checkWithoutRows(
 	ctx context.Context, plan rowChangePlan,
-) (server apply.Server, use edit.KeyUse, err error) {
-	check := edit.StoreResult(&use, plan.listRowStatements().CheckWithoutRows)
+) (server apply.Server, use fix.KeyUse, err error) {
+	check := relation.StoreResult(&use, plan.listRowStatements().CheckWithoutRows)
 	server, err = t.Statements.RunReadOnly(ctx, plan.Alias, check)
 	return server, use, err
 }

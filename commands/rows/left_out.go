@@ -14,21 +14,23 @@ import (
 	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup/loss"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/fromcopy"
+	"github.com/dbbot/dbbot/ops/rows/relation"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 	"github.com/dbbot/dbbot/ops/rules/task"
 )
 
 // deletedKeys has a record for each request that has run statements. It never expires, because a team can keep a
 // backup for any time.
-var deletedKeys = task.Kind[edit.DeletedKeys]{Name: "deleted_keys", Version: 1}
+var deletedKeys = task.Kind[fromcopy.DeletedKeys]{Name: "deleted_keys", Version: 1}
 
 // recordDeletedKeys makes a change store its deleted keys before the commit, so that no crash loses them.
-func (t Tools) recordDeletedKeys(undoTable edit.UndoTable, change edit.TxFunc) edit.TxFunc {
+func (t Tools) recordDeletedKeys(undoTable saved.UndoTable, change relation.TxFunc) relation.TxFunc {
 	if t.TaskRecords == nil {
 		return change
 	}
-	return undoTable.ReportDeletedKeys(change, func(ctx context.Context, keys edit.DeletedKeys) error {
+	return fromcopy.ReportDeletedKeys(undoTable, change, func(ctx context.Context, keys fromcopy.DeletedKeys) error {
 		return deletedKeys.Write(ctx, t.TaskRecords, fmt.Sprint(undoTable.Request), keys)
 	})
 }
@@ -65,7 +67,7 @@ func (t Tools) addDeletions(ctx context.Context, source *copySource, plan rowCha
 		case err != nil:
 			return err
 		case record.IsStored:
-			known := edit.Deletion{Request: int64(deletion.Request), Keys: record.Value}
+			known := fromcopy.Deletion{Request: int64(deletion.Request), Keys: record.Value}
 			source.Deletions = append(source.Deletions, known)
 		case deletion.HasDelete:
 			source.withoutKeys = append(source.withoutKeys, deletion)
@@ -75,7 +77,7 @@ func (t Tools) addDeletions(ctx context.Context, source *copySource, plan rowCha
 }
 
 // listReturningDeletions returns the requests without stored keys that may have deleted rows of the restored tables.
-func (c copySource) listReturningDeletions(restored []edit.ChangedTable) (ids []approval.RequestID) {
+func (c copySource) listReturningDeletions(restored []relation.ChangedTable) (ids []approval.RequestID) {
 	for _, deletion := range c.withoutKeys {
 		if len(selectDeletedTables(deletion, restored)) > 0 || len(deletion.Tables) == 0 {
 			ids = append(ids, deletion.Request)
@@ -85,7 +87,7 @@ func (c copySource) listReturningDeletions(restored []edit.ChangedTable) (ids []
 }
 
 // listReturningUpdates returns the requests that may have replaced values of the restored tables since the copy.
-func (c copySource) listReturningUpdates(restored []edit.ChangedTable) (ids []approval.RequestID) {
+func (c copySource) listReturningUpdates(restored []relation.ChangedTable) (ids []approval.RequestID) {
 	tables := ops.Map(namesOfTables(restored), restores.CutBareName)
 	for _, run := range c.laterRuns {
 		if ops.ContainsAny(restores.ListUpdatedTables(run), tables) {
@@ -95,17 +97,17 @@ func (c copySource) listReturningUpdates(restored []edit.ChangedTable) (ids []ap
 	return ids
 }
 
-func selectDeletedTables(deletion restores.Deletion, tables []edit.ChangedTable) []edit.ChangedTable {
-	return ops.Filter(tables, func(t edit.ChangedTable) bool {
+func selectDeletedTables(deletion restores.Deletion, tables []relation.ChangedTable) []relation.ChangedTable {
+	return ops.Filter(tables, func(t relation.ChangedTable) bool {
 		return slices.Contains(deletion.Tables, string(loss.ParseTableName(t.Table)))
 	})
 }
 
 // askAboutBatchDeletions asks if rows would return to a table from which a request has deleted in batches.
 func (r restoreCard) askAboutBatchDeletions(deletions []restores.Deletion) error {
-	missing := countRows(r.Differences, func(d edit.TableDifference) int64 { return d.MissingRows })
+	missing := countRows(r.Differences, func(d relation.TableDifference) int64 { return d.MissingRows })
 	var ids []approval.RequestID
-	var deleted []edit.ChangedTable
+	var deleted []relation.ChangedTable
 	for _, deletion := range deletions {
 		if tables := selectDeletedTables(deletion, missing); deletion.IsInBatches && len(tables) > 0 {
 			ids = append(ids, deletion.Request)
@@ -172,19 +174,19 @@ func (r restoreCard) describeDeletedRows() (answer.Text, ops.CommandCall) {
 	wider := r.plan
 	wider.IncludedRequests = slices.Concat(r.plan.IncludedRequests, ids)
 
-	rows := countRows(r.Differences, func(d edit.TableDifference) int64 { return d.DeletedRows })
+	rows := countRows(r.Differences, func(d relation.TableDifference) int64 { return d.DeletedRows })
 	text := answer.Textf("dbbot leaves out %v, which %s deleted.", joinRowCounts(rows), restores.NameRequests(ids))
 	return text, wider.buildRestoreCall()
 }
 
 // describeSignIns returns nil unless sessions or one-time tokens are left out.
 func (r restoreCard) describeSignIns() answer.Text {
-	leftOut := ops.Filter(r.Differences, func(d edit.TableDifference) bool { return d.HasLeftOutSignIns })
+	leftOut := ops.Filter(r.Differences, func(d relation.TableDifference) bool { return d.HasLeftOutSignIns })
 	if len(leftOut) == 0 {
 		return nil
 	}
 
-	tables := ops.Map(leftOut, edit.TableDifference.NameInCopy)
+	tables := ops.Map(leftOut, relation.TableDifference.NameInCopy)
 	const text = "Rows of %v could sign people in again, so they return only if you name their table."
 	return answer.Textf(text, joinTableNames(tables))
 }

@@ -5,12 +5,14 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup/loss"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/fromcopy"
+	"github.com/dbbot/dbbot/ops/rows/relation"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 )
 
 // recordRestoredTables follows an undo, or a restore from a copy. If it fails, the loss stays open with its alarm.
 func (t Tools) recordRestoredTables(
-	ctx context.Context, plan rowChangePlan, source copySource, inserted []edit.InsertedRows,
+	ctx context.Context, plan rowChangePlan, source copySource, inserted []saved.InsertedRows,
 ) error {
 	if len(inserted) == 0 || t.Databases[plan.Alias].Backups == nil {
 		return nil
@@ -18,7 +20,7 @@ func (t Tools) recordRestoredTables(
 
 	isBack := func(kept loss.Backup, lost loss.LostTable) bool {
 		table := string(lost.Name)
-		returned, hasReturned := ops.Find(inserted, func(r edit.InsertedRows) bool { return r.Table == table })
+		returned, hasReturned := ops.Find(inserted, func(r saved.InsertedRows) bool { return r.Table == table })
 		areEnough := returned.Rows >= lost.RowsBefore-lost.Rows
 
 		switch {
@@ -37,13 +39,13 @@ func (t Tools) recordRestoredTables(
 
 // hasAllRowsOfCopy compares the keys, because a restore may select or skip rows, and new rows hide that in a count.
 func (t Tools) hasAllRowsOfCopy(ctx context.Context, database string, source copySource, table string) bool {
-	var preview edit.CopyPreview
-	compare := source.PreviewRestore(edit.Selection{Table: table})
-	if _, err := t.Statements.RunReadOnly(ctx, database, edit.StoreResult(&preview, compare)); err != nil {
+	var preview fromcopy.Preview
+	compare := source.PreviewRestore(fromcopy.Selection{Table: table})
+	if _, err := t.Statements.RunReadOnly(ctx, database, relation.StoreResult(&preview, compare)); err != nil {
 		return false
 	}
 
-	isSelected := func(d edit.TableDifference) bool { return !d.IsRelated }
+	isSelected := func(d relation.TableDifference) bool { return !d.IsRelated }
 	difference, isCompared := ops.Find(preview.Differences, isSelected)
 	return isCompared && difference.SkipReason == "" && difference.MissingRows == 0
 }

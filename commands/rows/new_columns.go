@@ -8,11 +8,12 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/pg/sqltree"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/fromcopy"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 )
 
 // describeMigratedColumns says where returning rows get their values for the columns that have changed since the copy.
-func describeMigratedColumns(d edit.TableDifference) (lines []answer.Text) {
+func describeMigratedColumns(d relation.TableDifference) (lines []answer.Text) {
 	if d.MissingRows == 0 {
 		return nil
 	}
@@ -40,7 +41,7 @@ func describeMigratedColumns(d edit.TableDifference) (lines []answer.Text) {
 	return lines
 }
 
-func describeAlteredColumn(table string, column edit.AlteredColumn) answer.Text {
+func describeAlteredColumn(table string, column relation.AlteredColumn) answer.Text {
 	var changes []answer.Text
 	if column.CopiedName != column.Name {
 		changes = append(changes, answer.Textf("was renamed to %v", answer.LiteralName(column.Name)))
@@ -68,7 +69,7 @@ func (r restoreCard) unconfirmedColumnsSection() *answer.Section {
 					column.DifferingRows, column.ComparedRows)
 			}
 			lines = append(lines, answer.Textf("%v %s", describeAlteredColumn(d.Table, column), doubt))
-			value := edit.FormatComputedValue(column.CopiedName)
+			value := fromcopy.FormatComputedValue(column.CopiedName)
 			assignments = append(assignments, formatAssignment(d.Table, column.Name, value))
 		}
 	}
@@ -81,7 +82,7 @@ func (r restoreCard) unconfirmedColumnsSection() *answer.Section {
 }
 
 // listMovedColumns returns the entries of rowChangePlan.MovedColumns.
-func listMovedColumns(differences []edit.TableDifference) (entries []string) {
+func listMovedColumns(differences []relation.TableDifference) (entries []string) {
 	for _, d := range differences {
 		for _, column := range d.MovedColumns {
 			entries = append(entries, d.Table+"."+column.Name+"="+column.Source)
@@ -93,7 +94,7 @@ func listMovedColumns(differences []edit.TableDifference) (entries []string) {
 const valuesQuestion = "Which values should the rows get? Nothing was requested yet. "
 
 // misfitError names the columns that need a value, and the command that gives them one.
-func (r rowChangePlan) misfitError(misfits []edit.Misfit) error {
+func (r rowChangePlan) misfitError(misfits []fromcopy.Misfit) error {
 	var sentences, assignments []string
 	for _, misfit := range misfits {
 		column, table := ops.PrintableName(misfit.Column), formatTableName(misfit.Table)

@@ -4,31 +4,32 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/relation"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 )
 
 // This file says what a restore of rows leaves as it is: new rows, and references that somebody has changed.
 
 // countRows returns the tables for which count is not 0.
 func countRows(
-	differences []edit.TableDifference, count func(edit.TableDifference) int64,
-) []edit.ChangedTable {
-	all := ops.Map(differences, func(d edit.TableDifference) edit.ChangedTable {
-		return edit.ChangedTable{Table: d.Table, Rows: count(d)}
+	differences []relation.TableDifference, count func(relation.TableDifference) int64,
+) []relation.ChangedTable {
+	all := ops.Map(differences, func(d relation.TableDifference) relation.ChangedTable {
+		return relation.ChangedTable{Table: d.Table, Rows: count(d)}
 	})
-	return ops.Filter(all, func(t edit.ChangedTable) bool { return t.Rows > 0 })
+	return ops.Filter(all, func(t relation.ChangedTable) bool { return t.Rows > 0 })
 }
 
-func countRecreatedRows(differences []edit.TableDifference) []edit.ChangedTable {
-	return countRows(differences, func(d edit.TableDifference) int64 { return d.RecreatedRows })
+func countRecreatedRows(differences []relation.TableDifference) []relation.ChangedTable {
+	return countRows(differences, func(d relation.TableDifference) int64 { return d.RecreatedRows })
 }
 
 // newRowsSection counts the new rows of the tables whose missing rows return. It is nil if there are none.
-func newRowsSection(differences []edit.TableDifference) *answer.Section {
+func newRowsSection(differences []relation.TableDifference) *answer.Section {
 	var lines []answer.Text
-	lacking := ops.Filter(differences, func(d edit.TableDifference) bool { return d.MissingRows > 0 })
-	tables := countRows(lacking, func(d edit.TableDifference) int64 { return d.NewRows })
-	if count := int(edit.SumChangedRows(tables)); count > 0 {
+	lacking := ops.Filter(differences, func(d relation.TableDifference) bool { return d.MissingRows > 0 })
+	tables := countRows(lacking, func(d relation.TableDifference) int64 { return d.NewRows })
+	if count := int(relation.SumChangedRows(tables)); count > 0 {
 		lines = append(lines, answer.Textf("%v %s new since the copy, and %s.",
 			joinRowCounts(tables), ops.Plural(count, "is", "are"), ops.Plural(count, "stays", "stay")))
 	}
@@ -43,7 +44,7 @@ func newRowsSection(differences []edit.TableDifference) *answer.Section {
 }
 
 // doubledRowsSection warns of missing rows that the application has created again. It is nil if there are none.
-func doubledRowsSection(recreated []edit.ChangedTable, verb string, advice answer.Text) *answer.Section {
+func doubledRowsSection(recreated []relation.ChangedTable, verb string, advice answer.Text) *answer.Section {
 	if len(recreated) == 0 {
 		return nil
 	}
@@ -64,7 +65,7 @@ func (r rowChangePlan) plannedDoublesSection() *answer.Section {
 }
 
 // restoredDoublesSection takes the plan's word if the result is lost.
-func (r rowChangePlan) restoredDoublesSection(result *edit.ChangeResult) *answer.Section {
+func (r rowChangePlan) restoredDoublesSection(result *saved.ChangeResult) *answer.Section {
 	recreated := r.RecreatedRows
 	if result != nil {
 		recreated = countRecreatedRows(result.Differences)
@@ -74,13 +75,13 @@ func (r rowChangePlan) restoredDoublesSection(result *edit.ChangeResult) *answer
 
 // reassignedRowsSection counts the rows that do not return to a restored row, as after a merge of two accounts. It is
 // nil if there are none.
-func (r rowChangePlan) reassignedRowsSection(differences []edit.TableDifference) *answer.Section {
-	tables := ops.Filter(differences, func(d edit.TableDifference) bool { return d.ReassignedRows > 0 })
+func (r rowChangePlan) reassignedRowsSection(differences []relation.TableDifference) *answer.Section {
+	tables := ops.Filter(differences, func(d relation.TableDifference) bool { return d.ReassignedRows > 0 })
 	if len(tables) == 0 {
 		return nil
 	}
 
-	lines := ops.Map(tables, func(d edit.TableDifference) answer.Text {
+	lines := ops.Map(tables, func(d relation.TableDifference) answer.Text {
 		const text = "%s of %v referred to the missing rows, but %s another %v now. That stays."
 		return answer.Textf(text, answer.FormatGroupedCount(d.ReassignedRows, "row"), tableNameSpan(d.Table),
 			ops.Plural(int(d.ReassignedRows), "has", "have"), joinLiteralNames(d.ReassignedColumns))

@@ -11,7 +11,7 @@ import (
 	"github.com/dbbot/dbbot/commands/rows"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/pg/toolhistory"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/fromcopy"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -28,7 +28,7 @@ const workspacesSQL = `
 type copyWithoutMigrations struct{ *copyReader }
 
 func (copyWithoutMigrations) ReadLiveAndCopiedHistories(
-	context.Context, string, edit.CopyConnection,
+	context.Context, string, fromcopy.Connection,
 ) (live, earlier toolhistory.State, _ error) {
 	return live, earlier, nil
 }

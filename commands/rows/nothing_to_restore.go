@@ -10,7 +10,9 @@ import (
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/fromcopy"
+	"github.com/dbbot/dbbot/ops/rows/relation"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 )
 
 const partialCopyText = "The copy has the rows of only some tables, so others may lack rows too."
@@ -76,10 +78,10 @@ const maxChangedTablesInRefusal = 3
 
 // onlyChangedRowsError leads to the columns, because whole rows would also overwrite what users have edited.
 func (r restoreCard) onlyChangedRowsError(gaps, steps string) error {
-	changed := ops.Filter(r.Differences, func(d edit.TableDifference) bool { return len(d.ChangedColumns) > 0 })
-	slices.SortStableFunc(changed, edit.CompareDifferences)
+	changed := ops.Filter(r.Differences, func(d relation.TableDifference) bool { return len(d.ChangedColumns) > 0 })
+	slices.SortStableFunc(changed, fromcopy.CompareDifferences)
 
-	rows := edit.SumChangedRows(r.changedTables())
+	rows := relation.SumChangedRows(r.changedTables())
 	message := fmt.Sprintf("No row is missing, but %s %s other values than in %s.",
 		answer.FormatGroupedCount(rows, "row"), ops.Plural(int(rows), "has", "have"), answer.ShortName(r.plan.CopyName))
 	for _, d := range changed[:min(len(changed), maxChangedTablesInRefusal)] {
@@ -120,7 +122,7 @@ func (r restoreCard) offerOlderBackup(refusal *ops.Error) *ops.Error {
 
 // suggestMissingParents offers the other tables whose missing rows keep the chosen ones from returning.
 func (r restoreCard) suggestMissingParents() (suggestions []ops.Suggestion) {
-	offered := ops.Map(r.Skipped, func(s edit.SkippedRows) string { return s.Table })
+	offered := ops.Map(r.Skipped, func(s saved.SkippedRows) string { return s.Table })
 	for _, skipped := range r.Skipped {
 		isNew := skipped.MissingParent != "" && !slices.Contains(offered, skipped.MissingParent)
 		if !isNew || len(suggestions) == command.MaxSuggestionButtons {

@@ -7,21 +7,21 @@ import (
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 )
 
 // selectOmittedTables returns the tables that are empty in the copy because its backup leaves out their rows. If rows
 // return, all of them matter, because some of their rows may have been deleted together with those.
 func selectOmittedTables(
-	omitted backup.OmittedTables, plan rowChangePlan, differences []edit.TableDifference,
+	omitted backup.OmittedTables, plan rowChangePlan, differences []relation.TableDifference,
 ) backup.OmittedTables {
 	restoresWholeRows := plan.RowCount > 0 && len(plan.Columns) == 0
 	if plan.Table == "" || restoresWholeRows {
 		return omitted
 	}
 
-	selected := ops.Filter(differences, func(d edit.TableDifference) bool { return !d.IsRelated })
-	return omitted.Select(ops.Map(selected, func(d edit.TableDifference) string {
+	selected := ops.Filter(differences, func(d relation.TableDifference) bool { return !d.IsRelated })
+	return omitted.Select(ops.Map(selected, func(d relation.TableDifference) string {
 		return strings.ReplaceAll(d.NameInCopy(), `"`, "")
 	})...)
 }

@@ -10,12 +10,13 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup/loss"
 	"github.com/dbbot/dbbot/ops/pg/script"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/relation"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // outcomeView says what has changed, and how to undo it. result is nil if the process that ran the change has died.
-func (r rowChangePlan) outcomeView(request approval.Request, result *edit.ChangeResult) answer.View {
+func (r rowChangePlan) outcomeView(request approval.Request, result *saved.ChangeResult) answer.View {
 	step, statement := r.asMigrationStep()
 	view := answer.View{Title: statement.Tag + " done", Severity: ops.OK}
 	view.Short = answer.NewShort(ops.OK, migrations.FormatPastTitle(step, "Ran "+statement.Tag))
@@ -71,7 +72,7 @@ func (r rowChangePlan) outcomeView(request approval.Request, result *edit.Change
 	return view
 }
 
-func (r rowChangePlan) countRowBalance(statements []script.Statement, result edit.ChangeResult) *ops.RowBalance {
+func (r rowChangePlan) countRowBalance(statements []script.Statement, result saved.ChangeResult) *ops.RowBalance {
 	balance := &ops.RowBalance{Deleted: map[string]int64{}}
 	for i, own := range result.Tables {
 		if r.SQL != "" && statements[i].Node.GetDeleteStmt() != nil {
@@ -85,7 +86,7 @@ func (r rowChangePlan) countRowBalance(statements []script.Statement, result edi
 		balance.Deleted[returned.Table] -= returned.Rows
 	}
 
-	relatedRows := result.Rows - edit.SumChangedRows(result.Tables) - edit.SumChangedRows(result.Cascaded)
+	relatedRows := result.Rows - relation.SumChangedRows(result.Tables) - relation.SumChangedRows(result.Cascaded)
 	balance.MaybeDeleted = relatedRows + result.RemovedRows
 	for _, change := range result.TriggerChanges {
 		balance.MaybeDeleted += change.Rows
@@ -93,7 +94,7 @@ func (r rowChangePlan) countRowBalance(statements []script.Statement, result edi
 	return balance
 }
 
-func describeChangedRows(view *answer.View, statements []script.Statement, result edit.ChangeResult) {
+func describeChangedRows(view *answer.View, statements []script.Statement, result saved.ChangeResult) {
 	view.Lead = answer.PlainText(answer.FormatGroupedCount(result.Rows, "row") + " changed.")
 	if len(statements) > 1 {
 		view.Short.Title = summarizeStatements(statements, result.Tables, result.Rows, func(v rowVerb) string { return v.past })
@@ -106,7 +107,7 @@ func describeChangedRows(view *answer.View, statements []script.Statement, resul
 }
 
 // describeRestoredRows takes no columns if whole rows have returned.
-func describeRestoredRows(view *answer.View, result *edit.ChangeResult, columns []string) {
+func describeRestoredRows(view *answer.View, result *saved.ChangeResult, columns []string) {
 	view.Title, view.Short.Title = "Rows restored", "Restored the rows"
 	view.Lead = answer.PlainText("The rows are restored.")
 	if result == nil {
@@ -120,7 +121,7 @@ func describeRestoredRows(view *answer.View, result *edit.ChangeResult, columns 
 		view.Short.Title = "Restored " + answer.JoinFewNames(columns) + " in " + rows
 	}
 	switch {
-	case result.RemovedRows > 0 && result.RemovedRows == edit.SumChangedRows(result.Tables):
+	case result.RemovedRows > 0 && result.RemovedRows == relation.SumChangedRows(result.Tables):
 		view.Short.Title = "Removed " + answer.FormatGroupedCount(result.RemovedRows, "row") + " from " + formatTablesInTitle(namesOfTables(result.Tables))
 	case len(result.Tables) > 0:
 		view.Short.Title += " of " + formatTablesInTitle(namesOfTables(result.Tables))
@@ -131,8 +132,8 @@ func describeRestoredRows(view *answer.View, result *edit.ChangeResult, columns 
 }
 
 // triggerChangesSection says what triggers have really changed. It is nil if they have changed nothing else.
-func triggerChangesSection(result edit.ChangeResult) *answer.Section {
-	var saved, unsaved []edit.ChangedTable
+func triggerChangesSection(result saved.ChangeResult) *answer.Section {
+	var saved, unsaved []relation.ChangedTable
 	for _, change := range result.TriggerChanges {
 		if change.IsSaved {
 			saved = append(saved, change.ChangedTable)
@@ -161,12 +162,12 @@ func triggerChangesSection(result edit.ChangeResult) *answer.Section {
 }
 
 // stillChangedSection offers the rows that a restore from a copy has left with other values. It is nil if there are none.
-func (r rowChangePlan) stillChangedSection(tables []edit.ChangedTable) *answer.Section {
+func (r rowChangePlan) stillChangedSection(tables []relation.ChangedTable) *answer.Section {
 	if len(tables) == 0 {
 		return nil
 	}
 
-	verb := ops.Plural(int(edit.SumChangedRows(tables)), "has", "have")
+	verb := ops.Plural(int(relation.SumChangedRows(tables)), "has", "have")
 	section := &answer.Section{
 		ID: "still_changed", Title: "Still changed",
 		Summary: answer.Textf("%v still %s other values than in the copy.", joinRowCounts(tables), verb),
@@ -202,13 +203,13 @@ func offerUndo(outcome *answer.View, r approval.Request, button answer.Button) {
 }
 
 func undoDeadlineSpan(r approval.Request) answer.Span {
-	return answer.MomentSpan(r.RequestedAt.Add(edit.UndoTTL))
+	return answer.MomentSpan(r.RequestedAt.Add(saved.UndoTTL))
 }
 
 // unsavedTriggersSection repeats which changes of an earlier request its undo cannot restore. It is nil if there are none.
 func unsavedTriggersSection(earlier approval.Request) *answer.Section {
 	var plan struct {
-		Triggers edit.TriggerEffect `json:"triggers"`
+		Triggers relation.TriggerEffect `json:"triggers"`
 	}
 	isOfSeries := earlier.SeriesID() != 0 // such a statement fails if dbbot cannot save all of its changes
 	if json.Unmarshal(earlier.Plan, &plan) != nil || isOfSeries {

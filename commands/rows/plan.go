@@ -15,7 +15,10 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/pg/script"
 	"github.com/dbbot/dbbot/ops/pg/toolhistory"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/fix"
+	"github.com/dbbot/dbbot/ops/rows/fromcopy"
+	"github.com/dbbot/dbbot/ops/rows/relation"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
@@ -37,17 +40,18 @@ type rowChangePlan struct {
 
 	Series approval.RequestID `json:"series,omitempty"` // the series whose approvals count for SQL
 
-	Triggers edit.TriggerEffect `json:"triggers,omitzero"` // the tables that triggers may change
+	Triggers relation.TriggerEffect `json:"triggers,omitzero"` // the tables that triggers may change
 	// StatementTriggers has the same for each statement, if SQL has several.
-	StatementTriggers []edit.TriggerEffect `json:"each,omitempty"`
+	StatementTriggers []relation.TriggerEffect `json:"each,omitempty"`
 
 	// RelatedTables are tables that nobody named, in which an undo or a restore changes rows through foreign keys.
 	RelatedTables []string `json:"related,omitempty"`
 
-	UndoTable      edit.UndoTable `json:"of,omitzero"`   // has the old rows of the earlier request
-	IncludeChanged bool           `json:"all,omitempty"` // also restore rows that somebody has changed since; also for a copy
+	UndoTable saved.UndoTable `json:"of,omitzero"` // has the old rows of the earlier request
+	// IncludeChanged also restores rows that somebody has changed since. It applies to a copy too.
+	IncludeChanged bool `json:"all,omitempty"`
 
-	OmittedColumns []edit.OmittedColumn `json:"omitted,omitempty"` // dropped since the earlier request
+	OmittedColumns []fromcopy.OmittedColumn `json:"omitted,omitempty"` // dropped since the earlier request
 
 	CopyName  string   `json:"copy,omitempty"`
 	Table     string   `json:"table,omitempty"`   // empty for all tables
@@ -64,7 +68,7 @@ type rowChangePlan struct {
 
 	OtherMigrations []toolhistory.Change `json:"other_migrations,omitempty"` // the same for tools without a folder
 
-	RecreatedRows []edit.ChangedTable `json:"recreated,omitempty"` // for the result after a crash
+	RecreatedRows []relation.ChangedTable `json:"recreated,omitempty"` // for the result after a crash
 
 	IsUpperLimit bool `json:"at_most,omitempty"` // RowCount includes rows that only the run compares
 
@@ -73,8 +77,8 @@ type rowChangePlan struct {
 
 func (r rowChangePlan) isInBatches() bool { return r.Batches.Table != "" }
 
-func (r rowChangePlan) selection() edit.Selection {
-	return edit.Selection{
+func (r rowChangePlan) selection() fromcopy.Selection {
+	return fromcopy.Selection{
 		Table: r.Table, IncludeChanged: r.IncludeChanged, Assignments: r.Assignments,
 		Columns: r.Columns, Condition: r.Condition,
 	}
@@ -119,7 +123,7 @@ func maxApprovedRows(rows int64) int64 { return rows + rows/10 }
 // findRowLimit allows half as many again for an estimate, which varies.
 func (r rowChangePlan) findRowLimit() int64 {
 	if r.isInBatches() {
-		return r.RowCount + max(r.RowCount/2, edit.MaxRows/10)
+		return r.RowCount + max(r.RowCount/2, relation.MaxRows/10)
 	}
 	return maxApprovedRows(r.RowCount)
 }
@@ -153,7 +157,7 @@ func describeRowDifference(was, is rowChangePlan) string {
 		return fmt.Sprintf("This now affects %s. At the approval it was %d.", ops.FormatCount(int(is.RowCount), "row"), was.RowCount)
 	case !slices.Equal(was.Batches.ReturnedBy, is.Batches.ReturnedBy):
 		return "dbbot has returned rows of this table since the approval."
-	case was.Batches.BatchStart != is.Batches.BatchStart:
+	case was.Batches.Start != is.Batches.Start:
 		return "Another request has run this statement since the approval."
 	case is.IncludeChanged && is.DescribeNewUpdates(was.Erasures) != "":
 		return is.DescribeNewUpdates(was.Erasures)
@@ -197,10 +201,10 @@ func (r rowChangePlan) asMigrationStep() (apply.PreparedStep, script.Statement) 
 }
 
 // listRowStatements returns the INSERT, UPDATE and DELETE statements of the plan, with the triggers that people have approved.
-func (r rowChangePlan) listRowStatements() (statements edit.Statements) {
+func (r rowChangePlan) listRowStatements() (statements fix.Statements) {
 	step, _ := r.asMigrationStep()
 	for i, s := range step.Script.Statements {
-		statement := edit.Statement{Node: s.Node, SQL: s.Text[:findStatementEnd(s.Text)], ApprovedTriggers: r.Triggers}
+		statement := fix.Statement{Node: s.Node, SQL: s.Text[:findStatementEnd(s.Text)], ApprovedTriggers: r.Triggers}
 		if i < len(r.StatementTriggers) {
 			statement.ApprovedTriggers = r.StatementTriggers[i]
 		}

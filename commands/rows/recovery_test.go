@@ -15,7 +15,9 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/runner"
 	"github.com/dbbot/dbbot/ops/pg/toolhistory"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/batch"
+	"github.com/dbbot/dbbot/ops/rows/fromcopy"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 	"github.com/dbbot/dbbot/ops/rules/policy"
 )
@@ -23,28 +25,30 @@ import (
 // schemaStatementRunner runs statements on a FakeMigrator, which has no rows to read.
 type schemaStatementRunner struct{ *FakeMigrator }
 
-func (s schemaStatementRunner) RunReadOnly(context.Context, string, edit.TxFunc) (apply.Server, error) {
+func (s schemaStatementRunner) RunReadOnly(context.Context, string, relation.TxFunc) (apply.Server, error) {
 	return s.Server, nil
 }
 
-func (schemaStatementRunner) ConnectToCopy(context.Context, string, string, string) (none edit.CopyConnection, err error) {
+func (schemaStatementRunner) ConnectToCopy(
+	context.Context, string, string, string,
+) (none fromcopy.Connection, err error) {
 	return none, ops.ErrUnavailable
 }
 
 func (schemaStatementRunner) ReadHistoryOfCopy(
-	context.Context, string, edit.CopyConnection,
+	context.Context, string, fromcopy.Connection,
 ) (planner.History, error) {
 	return planner.History{}, ops.ErrUnavailable
 }
 
 func (schemaStatementRunner) ReadLiveAndCopiedHistories(
-	context.Context, string, edit.CopyConnection,
+	context.Context, string, fromcopy.Connection,
 ) (live, earlier toolhistory.State, err error) {
 	return live, earlier, ops.ErrUnavailable
 }
 
 func (schemaStatementRunner) RunBatches(
-	context.Context, runner.Run, edit.BatchRun, func(int64) int64,
+	context.Context, runner.Run, batch.Run, func(int64) int64,
 ) (none runner.BatchResult, _ error) {
 	return none, ops.ErrUnavailable
 }

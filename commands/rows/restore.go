@@ -15,7 +15,8 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/pg/sqltree"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/fromcopy"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 )
 
 // RestoreRowsCommand copies the rows that a copy has and the live database lacks, or the old values of changed rows.
@@ -76,9 +77,10 @@ func (t Tools) previewRowRestore(
 	source.LaterFiles = later.files
 	plan.OtherMigrations = later.others
 
-	var preview edit.CopyPreview
-	server, err := t.Statements.RunReadOnly(ctx, plan.Alias, edit.StoreResult(&preview, source.PreviewRestore(plan.selection())))
-	if errors.Is(err, edit.ErrReissuedKeys) && source.backup.ID != "" {
+	var preview fromcopy.Preview
+	server, err := t.Statements.RunReadOnly(ctx, plan.Alias,
+		relation.StoreResult(&preview, source.PreviewRestore(plan.selection())))
+	if errors.Is(err, fromcopy.ErrReissuedKeys) && source.backup.ID != "" {
 		err = command.WithSuggestions(err, []ops.Suggestion{command.SuggestReplacingData(source.backup, plan.Alias)})
 	}
 	if err != nil {
@@ -88,7 +90,7 @@ func (t Tools) previewRowRestore(
 	plan.Deletions = source.listReturningDeletions(preview.Tables)
 	plan.Updates = source.listReturningUpdates(preview.Tables)
 	plan.MovedColumns = listMovedColumns(preview.Differences)
-	plan.MissedFiles = ops.Map(preview.MissedFiles, func(file edit.MissedFile) string { return file.Name })
+	plan.MissedFiles = ops.Map(preview.MissedFiles, func(file fromcopy.MissedFile) string { return file.Name })
 	plan.RowCount, plan.Triggers = preview.TotalRows(), preview.TriggerEffect
 	plan.IsUpperLimit = preview.Estimate != nil
 	plan.RecreatedRows = countRecreatedRows(preview.Differences)
@@ -99,7 +101,7 @@ func (t Tools) previewRowRestore(
 		}
 	}
 
-	card := restoreCard{plan: plan, CopyPreview: preview, partialCopyOf: source.partialCopyOf, later: later}
+	card := restoreCard{plan: plan, Preview: preview, partialCopyOf: source.partialCopyOf, later: later}
 	card.backupFault = source.backupFault
 	card.withoutRows = selectOmittedTables(source.withoutRows, plan, preview.Differences)
 	if plan.RowCount == 0 {
@@ -121,7 +123,7 @@ func (t Tools) previewRowRestore(
 
 // explainMisfits returns other errors as they are.
 func (r rowChangePlan) explainMisfits(err error) error {
-	if refusal, isMisfit := errors.AsType[*edit.MisfitError](err); isMisfit {
+	if refusal, isMisfit := errors.AsType[*fromcopy.MisfitError](err); isMisfit {
 		return r.misfitError(refusal.Misfits)
 	}
 	return err
@@ -129,7 +131,7 @@ func (r rowChangePlan) explainMisfits(err error) error {
 
 // restoreCard has what approvers of a restore from a copy must know.
 type restoreCard struct {
-	edit.CopyPreview
+	fromcopy.Preview
 	plan rowChangePlan
 
 	partialCopyOf backup.ID // empty if the copy has the rows of all tables
@@ -143,8 +145,8 @@ type restoreCard struct {
 	otherLosses answer.Text // see findLoneTable; nil if no other table lacks rows
 }
 
-func (r restoreCard) changedTables() []edit.ChangedTable {
-	return countRows(r.Differences, func(d edit.TableDifference) int64 { return d.ChangedRows })
+func (r restoreCard) changedTables() []relation.ChangedTable {
+	return countRows(r.Differences, func(d relation.TableDifference) int64 { return d.ChangedRows })
 }
 
 func (r restoreCard) view() answer.View {
@@ -216,7 +218,7 @@ func (r restoreCard) remainingDifferencesSection() *answer.Section {
 		severity = ops.Warning
 		lines = append(lines, answer.Textf("Triggers may have changed %v together with these rows. This does not undo that.", tables))
 	}
-	changed := countRows(r.Differences, func(d edit.TableDifference) int64 { return d.StillChangedRows })
+	changed := countRows(r.Differences, func(d relation.TableDifference) int64 { return d.StillChangedRows })
 	if len(changed) > 0 {
 		lines = append(lines, answer.Textf("Other changes since the copy stay in %v.", joinRowCounts(changed)))
 	}
@@ -231,7 +233,7 @@ func (r restoreCard) describeOverwrittenRows() answer.Text {
 		const text = "All changes to %v since the copy are overwritten, also later edits by users. " +
 			"Other columns keep their values. Of the first %s, %s %s. " +
 			"dbbot compares the rest during the restore. Writes to restored rows wait until it ends."
-		differing := edit.SumChangedRows(changed)
+		differing := relation.SumChangedRows(changed)
 		return answer.Textf(text, joinLiteralNames(r.plan.Columns), answer.FormatGroupedCount(r.Estimate.ComparedRows, "row"),
 			answer.GroupThousands(differing), ops.Plural(int(differing), "differs", "differ"))
 	case !r.plan.IncludeChanged || len(changed) == 0:
@@ -256,12 +258,12 @@ func (r restoreCard) adviseCondition() answer.Text {
 }
 
 func (r restoreCard) describeReturningRows() (lines []answer.Text) {
-	missing := countRows(r.Differences, func(d edit.TableDifference) int64 { return d.MissingRows })
+	missing := countRows(r.Differences, func(d relation.TableDifference) int64 { return d.MissingRows })
 	if len(missing) > 0 {
 		lines = append(lines, answer.Textf("%v %s missing. Rows that the application deleted on purpose also return.",
-			joinRowCounts(missing), ops.Plural(int(edit.SumChangedRows(missing)), "is", "are")))
+			joinRowCounts(missing), ops.Plural(int(relation.SumChangedRows(missing)), "is", "are")))
 	}
-	cleared := countRows(r.Differences, func(d edit.TableDifference) int64 { return d.ClearedRows })
+	cleared := countRows(r.Differences, func(d relation.TableDifference) int64 { return d.ClearedRows })
 	if len(cleared) > 0 {
 		lines = append(lines, answer.Textf("The references to them return in %v.", joinRowCounts(cleared)))
 	}
@@ -324,8 +326,8 @@ func (r restoreCard) describeDroppedParts() (lines []answer.Text) {
 	return lines
 }
 
-func namesOfDroppedColumns(d edit.TableDifference) []string {
-	return ops.Map(d.DroppedColumns, func(c edit.DroppedColumn) string { return c.Name })
+func namesOfDroppedColumns(d relation.TableDifference) []string {
+	return ops.Map(d.DroppedColumns, func(c relation.DroppedColumn) string { return c.Name })
 }
 
 func (r restoreCard) describeUncomparedTables() (lines []answer.Text) {
@@ -367,19 +369,19 @@ func (r restoreCard) describeRecoverySteps() (lines []answer.Text) {
 	return lines
 }
 
-func formatAddColumns(d edit.TableDifference) string {
-	additions := ops.Map(d.DroppedColumns, func(c edit.DroppedColumn) string {
+func formatAddColumns(d relation.TableDifference) string {
+	additions := ops.Map(d.DroppedColumns, func(c relation.DroppedColumn) string {
 		return "ADD COLUMN " + sqltree.QuoteIdentifier(c.Name) + " " + c.Type
 	})
 	return "ALTER TABLE " + d.Table + " " + strings.Join(additions, ", ")
 }
 
 // incompleteRowsSection names the values that restored rows lack, and says how they return. It is nil if there are none.
-func (r rowChangePlan) incompleteRowsSection(tables []edit.TableDifference) *answer.Section {
-	lines := ops.Map(tables, func(d edit.TableDifference) answer.Text {
+func (r rowChangePlan) incompleteRowsSection(tables []relation.TableDifference) *answer.Section {
+	lines := ops.Map(tables, func(d relation.TableDifference) answer.Text {
 		return answer.Textf("The restored rows of %v lack their values of %v. The copy has no values for %v.",
 			tableNameSpan(d.Table), joinLiteralNames(namesOfDroppedColumns(d)), joinLiteralNames(d.AddedColumns))
 	})
-	steps := restoreCard{plan: r, CopyPreview: edit.CopyPreview{Differences: tables}}.describeRecoverySteps()
+	steps := restoreCard{plan: r, Preview: fromcopy.Preview{Differences: tables}}.describeRecoverySteps()
 	return newSentenceSection("only_in_copy", "Only in the copy", ops.Warning, append(lines, steps...))
 }

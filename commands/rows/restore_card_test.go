@@ -7,14 +7,15 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/pg/toolhistory"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/fromcopy"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 )
 
 func TestRestoreOfNarrowedColumnSaysToWidenIt(t *testing.T) {
 	card := restoreCard{plan: rowChangePlan{Alias: "shop", CopyName: "shop_1", Columns: []string{"amount"}}}
-	card.Differences = []edit.TableDifference{{
+	card.Differences = []relation.TableDifference{{
 		Table:           "public.rates",
-		NarrowedColumns: []edit.NarrowedColumn{{Name: "amount", OldType: "numeric(12,2)", NewType: "real"}},
+		NarrowedColumns: []relation.NarrowedColumn{{Name: "amount", OldType: "numeric(12,2)", NewType: "real"}},
 	}}
 
 	got := ops.ErrorMessageWithHint(card.nothingToRestoreError(), "")
@@ -27,11 +28,11 @@ func TestRestoreOfNarrowedColumnSaysToWidenIt(t *testing.T) {
 }
 
 func TestRestoreAsksForValuesOnlyIfAMigrationMayHaveChangedThem(t *testing.T) {
-	purge := edit.MissedFile{Name: "2_purge", Written: []string{"public.orders"}}
-	cents := edit.MissedFile{Name: "3_cents", Written: []string{"public.orders"}, NeedsValues: true}
+	purge := fromcopy.MissedFile{Name: "2_purge", Written: []string{"public.orders"}}
+	cents := fromcopy.MissedFile{Name: "3_cents", Written: []string{"public.orders"}, NeedsValues: true}
 
 	card := restoreCard{plan: rowChangePlan{Alias: "shop", CopyName: "shop_1"}}
-	card.MissedFiles = []edit.MissedFile{purge}
+	card.MissedFiles = []fromcopy.MissedFile{purge}
 	if err := card.checkValuesAreChosen(); err != nil {
 		t.Errorf("after a deletion: got %v, want no question", err)
 	}
@@ -41,12 +42,12 @@ func TestRestoreAsksForValuesOnlyIfAMigrationMayHaveChangedThem(t *testing.T) {
 		t.Errorf("got %q, want the name of the file and no choice", got)
 	}
 
-	card.MissedFiles = []edit.MissedFile{purge, cents}
+	card.MissedFiles = []fromcopy.MissedFile{purge, cents}
 	if card.checkValuesAreChosen() == nil {
 		t.Error("after an update: got no question")
 	}
 
-	card.MissedFiles = []edit.MissedFile{purge}
+	card.MissedFiles = []fromcopy.MissedFile{purge}
 	added := toolhistory.Entries{Count: 1, Names: []string{"4_unread"}}
 	card.later.others = []toolhistory.Change{{Tool: "Knex", Added: added}}
 	if card.checkValuesAreChosen() == nil {

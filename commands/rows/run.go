@@ -20,7 +20,8 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/pg/script"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/fix"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
@@ -163,14 +164,14 @@ func (t Tools) previewStatement(
 ) (planned command.PlannedChange[rowChangePlan], _ error) {
 	step, _ := plan.asMigrationStep()
 
-	var effects []edit.StatementEffect
-	read := edit.FindIndexUndoStatement(wanted.Node, &plan.UndoSQL)
+	var effects []fix.StatementEffect
+	read := fix.FindIndexUndoStatement(wanted.Node, &plan.UndoSQL)
 	if wanted.Kind() == script.KindRows {
 		statements := plan.listRowStatements()
 		for i := range statements {
 			statements[i].MayShowKeys = t.Policy.ShowsRowKeys(wanted.target)
 		}
-		read = edit.StoreResult(&effects, statements.PreviewEffects)
+		read = relation.StoreResult(&effects, statements.PreviewEffects)
 	}
 	session := t.Statements.NewSession(wanted.target.Database)
 	defer session.Close()
@@ -179,9 +180,9 @@ func (t Tools) previewStatement(
 	}
 	server, err := session.RunReadOnly(ctx, read)
 	isSlow := errors.Is(err, apply.ErrSlowCount)
-	if (isSlow || errors.Is(err, edit.ErrTooManyRows)) && wanted.canRunInBatches() {
+	if (isSlow || errors.Is(err, relation.ErrTooManyRows)) && wanted.canRunInBatches() {
 		inBatches, batchErr := t.planBatches(ctx, session, wanted, plan)
-		if !isSlow || batchErr != nil || inBatches.Plan.RowCount > edit.MaxRows { // few rows keep their Undo
+		if !isSlow || batchErr != nil || inBatches.Plan.RowCount > relation.MaxRows { // few rows keep their Undo
 			return inBatches, batchErr
 		}
 	}
@@ -221,7 +222,9 @@ func (t Tools) previewStatement(
 
 	plan.RowCount, plan.Triggers = effect.TotalRows(), effect.TriggerEffect
 	if len(effects) > 1 {
-		plan.StatementTriggers = ops.Map(effects, func(e edit.StatementEffect) edit.TriggerEffect { return e.TriggerEffect })
+		plan.StatementTriggers = ops.Map(effects, func(e fix.StatementEffect) relation.TriggerEffect {
+			return e.TriggerEffect
+		})
 	}
 	planned = plan.toPlannedChange(server, card.view())
 	planned.Severe = isSevere

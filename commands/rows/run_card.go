@@ -11,15 +11,15 @@ import (
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/pg/script"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/fix"
 )
 
 // statementCard has what approvers of a statement, or of several, must know.
 type statementCard struct {
 	wantedStatement
 	review  migrations.StatementReview
-	effect  edit.StatementEffect   // of all statements together
-	effects []edit.StatementEffect // of each INSERT, UPDATE and DELETE
+	effect  fix.StatementEffect   // of all statements together
+	effects []fix.StatementEffect // of each INSERT, UPDATE and DELETE
 	undoSQL string
 }
 

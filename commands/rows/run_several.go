@@ -8,7 +8,8 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/pg/script"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/fix"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 )
 
 // maxStatements is how many statements one request can have, so that approvers still read each.
@@ -42,7 +43,7 @@ func joinRowStatements(statements []script.Statement) (string, error) {
 func trimStatement(sql string) string { return strings.TrimRight(strings.TrimSpace(sql), "; \n\t") }
 
 // mergeEffects returns the number of rows and the triggers of all statements together.
-func mergeEffects(effects []edit.StatementEffect) (all edit.StatementEffect) {
+func mergeEffects(effects []fix.StatementEffect) (all fix.StatementEffect) {
 	if len(effects) == 1 {
 		return effects[0]
 	}
@@ -65,14 +66,15 @@ func mergeEffects(effects []edit.StatementEffect) (all edit.StatementEffect) {
 // addEffectsOfEach has a line for each statement, and then what they do together.
 func (s statementCard) addEffectsOfEach(view *answer.View) {
 	var lines []answer.Text
-	var ownRows []edit.ChangedTable
+	var ownRows []relation.ChangedTable
 	for i, effect := range s.effects {
 		one := s.cardOfStatement(i)
 		line := answer.PlainText(one.formatRowsTitle())
 		if keys := one.formatSampleKeys(); keys != "" {
 			line = answer.Textf("%v (%s %s)", line, ops.Plural(int(effect.Rows), "key", "keys"), keys)
 		}
-		lines, ownRows = append(lines, line), append(ownRows, edit.ChangedTable{Table: effect.Table, Rows: effect.Rows})
+		lines = append(lines, line)
+		ownRows = append(ownRows, relation.ChangedTable{Table: effect.Table, Rows: effect.Rows})
 
 		if reason := one.describeEveryRow(); reason != "" {
 			warning := answer.Text{answer.StrongSpan(fmt.Sprintf("Statement %d: %s", i+1, reason))}
@@ -99,7 +101,9 @@ func (s statementCard) cardOfStatement(i int) statementCard {
 }
 
 // summarizeStatements returns a title: "Update 3 rows and delete 1 row in orders and users". ownRows has an entry for each statement.
-func summarizeStatements(statements []script.Statement, ownRows []edit.ChangedTable, totalRows int64, word func(rowVerb) string) string {
+func summarizeStatements(
+	statements []script.Statement, ownRows []relation.ChangedTable, totalRows int64, word func(rowVerb) string,
+) string {
 	var verbs, tables []string
 	rowsByVerb := map[string]int64{}
 	for i, own := range ownRows {
@@ -121,5 +125,6 @@ func summarizeStatements(statements []script.Statement, ownRows []edit.ChangedTa
 	changes := answer.JoinList(" and ", ops.Map(verbs, func(verb string) answer.Text {
 		return answer.PlainText(verb + " " + answer.FormatGroupedCount(rowsByVerb[verb], "row"))
 	}))
-	return answer.Capitalize(changes.String()) + " in " + formatTablesInTitle(tables) + formatRelatedRows(totalRows-edit.SumChangedRows(ownRows))
+	return answer.Capitalize(changes.String()) + " in " + formatTablesInTitle(tables) +
+		formatRelatedRows(totalRows-relation.SumChangedRows(ownRows))
 }

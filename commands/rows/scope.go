@@ -13,12 +13,14 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/pg/script"
 	"github.com/dbbot/dbbot/ops/pg/sqltree"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/fix"
+	"github.com/dbbot/dbbot/ops/rows/fromcopy"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 )
 
 // This file finds the names of what a change touches, for the audit log and for the queue.
 
-func newRowScope(tables []string, triggers edit.TriggerEffect) ops.ChangeScope {
+func newRowScope(tables []string, triggers relation.TriggerEffect) ops.ChangeScope {
 	return ops.ChangeScope{
 		Tables:        listDistinctNames(tables),
 		TriggerTables: listDistinctNames(slices.Concat(triggers.Saved, triggers.Unsaved)),
@@ -26,7 +28,7 @@ func newRowScope(tables []string, triggers edit.TriggerEffect) ops.ChangeScope {
 }
 
 // newWriteScope is for an undo or a restore.
-func newWriteScope(write edit.WritePreview) ops.ChangeScope {
+func newWriteScope(write fromcopy.WritePreview) ops.ChangeScope {
 	tables := slices.Concat(namesOfTables(write.Tables), namesOfReferencingTables(write.ReferencingTables))
 	return newRowScope(tables, write.TriggerEffect)
 }
@@ -36,12 +38,12 @@ func (s statementCard) findScope() ops.ChangeScope {
 		return ops.ChangeScope{Objects: listDistinctNames(listNamedObjects(s.Node))}
 	}
 
-	tables := ops.Map(s.effects, func(effect edit.StatementEffect) string { return effect.Table })
+	tables := ops.Map(s.effects, func(effect fix.StatementEffect) string { return effect.Table })
 	return newRowScope(append(tables, namesOfReferencingTables(s.effect.ReferencingTables)...), s.effect.TriggerEffect)
 }
 
 // listChangedColumns takes the quoted tables that foreign keys change.
-func listChangedColumns(review migrations.StatementReview, related []string, t edit.TriggerEffect) ops.ColumnSet {
+func listChangedColumns(review migrations.StatementReview, related []string, t relation.TriggerEffect) ops.ColumnSet {
 	changed := review.ListChangedColumns()
 	changed.AddTables(ops.Map(slices.Concat(related, t.Saved, t.Unsaved), restores.CutBareName)...)
 	return changed

@@ -10,7 +10,8 @@ import (
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/pg/script"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/fix"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
@@ -46,8 +47,11 @@ func (s seriesPlan) checkLimits() error {
 			Message: "A series needs at least one table.",
 			Hint:    "For example: series 200 30m carts users shop",
 		}
-	case s.Rows < 1 || s.Rows > edit.MaxRows:
-		return &ops.Error{Message: fmt.Sprintf("A series can change 1 to %d rows.", edit.MaxRows), Hint: "Request fewer rows, or write a migration."}
+	case s.Rows < 1 || s.Rows > relation.MaxRows:
+		return &ops.Error{
+			Message: fmt.Sprintf("A series can change 1 to %d rows.", relation.MaxRows),
+			Hint:    "Request fewer rows, or write a migration.",
+		}
 	case s.Minutes < 1 || s.Minutes > maxMinutes:
 		return &ops.Error{Message: fmt.Sprintf("A series can last 1 to %d minutes.", maxMinutes), Hint: "Request another series later."}
 	}
@@ -70,7 +74,8 @@ func (t Tools) planSeries(ctx context.Context, wanted requestedSeries) (planned 
 	if len(open) >= maxOpenSeries {
 		return planned, &ops.Error{Message: fmt.Sprintf("%d series are open, the most at a time.", len(open)), Hint: "Wait until one ends: /db requests."}
 	}
-	server, err := t.Statements.RunReadOnly(ctx, plan.Alias, edit.StoreResult(&plan.Tables, edit.FindRestorableTables(plan.Tables)))
+	server, err := t.Statements.RunReadOnly(ctx, plan.Alias,
+		relation.StoreResult(&plan.Tables, fix.FindRestorableTables(plan.Tables)))
 	if err != nil {
 		return planned, err
 	}
@@ -100,7 +105,7 @@ func (s seriesPlan) view() answer.View {
 func (t Tools) runSeries(ctx context.Context, request approval.Request, plan seriesPlan, progress ops.Progress) (answer.View, error) {
 	openCtx, cancel := context.WithDeadline(ctx, request.SeriesEnd())
 	defer cancel()
-	var changed []edit.ChangedTable
+	var changed []relation.ChangedTable
 	var countedAt time.Time
 	isFull := false
 	for !isFull {
@@ -116,7 +121,7 @@ func (t Tools) runSeries(ctx context.Context, request approval.Request, plan ser
 		if err == nil {
 			changed, countedAt = newest, endedAt
 		}
-		isFull = edit.SumChangedRows(changed) >= plan.Rows
+		isFull = relation.SumChangedRows(changed) >= plan.Rows
 	}
 
 	reason := ""
@@ -148,14 +153,17 @@ func (t Tools) checkStatementsOfSeries(ctx context.Context, series approval.Requ
 	return isRunning, endedAt
 }
 
-func (t Tools) readSeriesChanges(ctx context.Context, series approval.Request) (changed []edit.ChangedTable, err error) {
-	_, err = t.Statements.RunReadOnly(ctx, series.Target.Database, edit.StoreResult(&changed, seriesUndoTable(series).ReadSeriesChanges))
+func (t Tools) readSeriesChanges(
+	ctx context.Context, series approval.Request,
+) (changed []relation.ChangedTable, err error) {
+	_, err = t.Statements.RunReadOnly(ctx, series.Target.Database,
+		relation.StoreResult(&changed, seriesUndoTable(series).ReadSeriesChanges))
 	return changed, err
 }
 
-func (s seriesPlan) describeChanges(changed []edit.ChangedTable) string {
-	text := fmt.Sprintf("%d of %s changed", edit.SumChangedRows(changed), answer.FormatGroupedCount(s.Rows, "row"))
-	names := ops.Map(changed, func(t edit.ChangedTable) string {
+func (s seriesPlan) describeChanges(changed []relation.ChangedTable) string {
+	text := fmt.Sprintf("%d of %s changed", relation.SumChangedRows(changed), answer.FormatGroupedCount(s.Rows, "row"))
+	names := ops.Map(changed, func(t relation.ChangedTable) string {
 		return fmt.Sprintf("%s: %d", formatTableName(t.Table), t.Rows)
 	})
 	if len(names) > 0 {
@@ -187,7 +195,7 @@ func (t Tools) summarizeSeries(ctx context.Context, request approval.Request, pl
 	view.Short = answer.NewShort(view.Severity, "The series has ended")
 	view.Short.Lead = view.Lead
 	if err == nil {
-		view.Short.Title = "The series changed " + answer.FormatGroupedCount(edit.SumChangedRows(changed), "row")
+		view.Short.Title = "The series changed " + answer.FormatGroupedCount(relation.SumChangedRows(changed), "row")
 		view.Short.Lead = answer.JoinTexts(" ", describeRowsByTable(changed),
 			answer.Textf("It ran on %v.", answer.StrongSpan(answer.ShortName(plan.Alias))), answer.PlainText(reason))
 	}
@@ -205,7 +213,9 @@ func (t Tools) inspectOrphanedSeries(ctx context.Context, request approval.Reque
 }
 
 // checkFitsSeries returns an error unless a series covers a statement.
-func (t Tools) checkFitsSeries(ctx context.Context, wanted wantedStatement, effects []edit.StatementEffect, isSevere bool) error {
+func (t Tools) checkFitsSeries(
+	ctx context.Context, wanted wantedStatement, effects []fix.StatementEffect, isSevere bool,
+) error {
 	series, plan, err := t.findOpenSeries(ctx, wanted.series, wanted.target)
 	if err != nil {
 		return err

@@ -9,7 +9,8 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/fix"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
@@ -28,12 +29,12 @@ type requestedSeries struct {
 	target ops.Target
 }
 
-func (s seriesPlan) limits() edit.SeriesLimits {
-	return edit.SeriesLimits{Tables: s.Tables, Rows: s.Rows}
+func (s seriesPlan) limits() fix.SeriesLimits {
+	return fix.SeriesLimits{Tables: s.Tables, Rows: s.Rows}
 }
 
-func seriesUndoTable(series approval.Request) edit.UndoTable {
-	return edit.UndoTable{Request: int64(series.ID), RequestedAt: series.RequestedAt}
+func seriesUndoTable(series approval.Request) saved.UndoTable {
+	return saved.UndoTable{Request: int64(series.ID), RequestedAt: series.RequestedAt}
 }
 
 // findOpenSeries returns a series that still allows statements on a database.

@@ -6,16 +6,17 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/relation"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 )
 
 // describeSkippedRows says why rows cannot be restored. The causes come first, and one last line has the rows that
 // only depend on other skipped rows.
-func describeSkippedRows(skipped []edit.SkippedRows) []answer.Text {
-	var conflicts, orphans, dependent []edit.SkippedRows
+func describeSkippedRows(skipped []saved.SkippedRows) []answer.Text {
+	var conflicts, orphans, dependent []saved.SkippedRows
 	for i, rows := range skipped {
 		others := slices.Concat(skipped[:i], skipped[i+1:])
-		isParent := func(other edit.SkippedRows) bool { return other.Table == rows.MissingParent }
+		isParent := func(other saved.SkippedRows) bool { return other.Table == rows.MissingParent }
 
 		switch {
 		case rows.MissingParent == "":
@@ -36,9 +37,9 @@ func describeSkippedRows(skipped []edit.SkippedRows) []answer.Text {
 	return append(ops.Map(causes, explainSkippedRows), answer.Textf(text, joinRowCounts(sumByTable(dependent))))
 }
 
-func sumByTable(skipped []edit.SkippedRows) (tables []edit.ChangedTable) {
+func sumByTable(skipped []saved.SkippedRows) (tables []relation.ChangedTable) {
 	for _, rows := range skipped {
-		i := slices.IndexFunc(tables, func(t edit.ChangedTable) bool { return t.Table == rows.Table })
+		i := slices.IndexFunc(tables, func(t relation.ChangedTable) bool { return t.Table == rows.Table })
 		if i < 0 {
 			tables = append(tables, rows.ChangedTable)
 		} else {
@@ -48,8 +49,8 @@ func sumByTable(skipped []edit.SkippedRows) (tables []edit.ChangedTable) {
 	return tables
 }
 
-func explainSkippedRows(s edit.SkippedRows) answer.Text {
-	rows := joinRowCounts([]edit.ChangedTable{s.ChangedTable})
+func explainSkippedRows(s saved.SkippedRows) answer.Text {
+	rows := joinRowCounts([]relation.ChangedTable{s.ChangedTable})
 	their := ops.Plural(int(s.Rows), "its", "their")
 
 	switch {
@@ -69,16 +70,16 @@ func explainSkippedRows(s edit.SkippedRows) answer.Text {
 }
 
 // skippedRowsSection is nil if no rows are skipped.
-func skippedRowsSection(skipped []edit.SkippedRows) *answer.Section {
+func skippedRowsSection(skipped []saved.SkippedRows) *answer.Section {
 	return newSentenceSection("not_restored", "Not restored", ops.Warning, describeSkippedRows(skipped))
 }
 
 // nothingRestorableError is for rows that differ, but all of which dbbot would skip.
-func nothingRestorableError(skipped []edit.SkippedRows) *ops.Error {
+func nothingRestorableError(skipped []saved.SkippedRows) *ops.Error {
 	lines := answer.FormatTexts(describeSkippedRows(skipped))
 
 	advice := "First restore the missing rows."
-	if slices.ContainsFunc(skipped, func(s edit.SkippedRows) bool { return s.MissingParent == "" }) {
+	if slices.ContainsFunc(skipped, func(s saved.SkippedRows) bool { return s.MissingParent == "" }) {
 		advice = "First change the rows that have the unique values."
 	}
 	return &ops.Error{

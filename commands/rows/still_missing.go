@@ -7,7 +7,8 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/fromcopy"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 )
 
 const (
@@ -26,8 +27,8 @@ func (t Tools) findMissingRows(
 	defer cancel()
 
 	missing := command.MissingRows{CopyOf: plan.copyOf()}
-	compare := source.FindLosses(edit.Scope{})
-	_, err := t.Statements.RunReadOnly(ctx, plan.Alias, edit.StoreResult(&missing.Losses, compare))
+	compare := source.FindLosses(fromcopy.Scope{})
+	_, err := t.Statements.RunReadOnly(ctx, plan.Alias, relation.StoreResult(&missing.Losses, compare))
 	return missing, err
 }
 
@@ -66,7 +67,7 @@ func (t Tools) stillMissingSection(
 // findLoneTable returns the selected table if its missing rows return, and no foreign key refers to it. Otherwise it
 // returns "". Rows of other tables may still belong to these rows, but only people know that.
 func (r restoreCard) findLoneTable() string {
-	lone, isFound := ops.Find(r.Differences, edit.TableDifference.ReturnsAlone)
+	lone, isFound := ops.Find(r.Differences, relation.TableDifference.ReturnsAlone)
 	if !isFound || r.plan.Table == "" {
 		return ""
 	}
@@ -83,7 +84,7 @@ func (t Tools) describeOtherLosses(
 			command.DescribeCause(err, "The database"))
 	}
 
-	others := ops.Filter(missing.Tables, func(loss edit.TableLoss) bool { return loss.Table != lone })
+	others := ops.Filter(missing.Tables, func(loss fromcopy.TableLoss) bool { return loss.Table != lone })
 	if len(others) == 0 {
 		return nil
 	}

@@ -9,7 +9,8 @@ import (
 	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/commands/rows"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/fromcopy"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
@@ -25,7 +26,7 @@ type copyReader struct {
 	reads            int
 }
 
-func (c *copyReader) RunReadOnly(ctx context.Context, _ string, read edit.TxFunc) (apply.Server, error) {
+func (c *copyReader) RunReadOnly(ctx context.Context, _ string, read relation.TxFunc) (apply.Server, error) {
 	c.reads++
 	conn := clustertest.Connect(c.t, c.liveURL)
 	if _, err := conn.Exec(ctx, "BEGIN READ ONLY"); err != nil {
@@ -34,8 +35,8 @@ func (c *copyReader) RunReadOnly(ctx context.Context, _ string, read edit.TxFunc
 	return apply.Server{}, read(ctx, conn)
 }
 
-func (c *copyReader) ConnectToCopy(context.Context, string, string, string) (edit.CopyConnection, error) {
-	return edit.CopyConnection{Conn: clustertest.Connect(c.t, c.copyURL)}, nil
+func (c *copyReader) ConnectToCopy(context.Context, string, string, string) (fromcopy.Connection, error) {
+	return fromcopy.Connection{Conn: clustertest.Connect(c.t, c.copyURL)}, nil
 }
 
 func TestOnlyTheCardOfARestoreComparesOtherTables(t *testing.T) {

@@ -15,8 +15,10 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/runner"
 	"github.com/dbbot/dbbot/ops/pg/toolhistory"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/batch"
+	"github.com/dbbot/dbbot/ops/rows/fromcopy"
 	"github.com/dbbot/dbbot/ops/rows/query"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 	"github.com/dbbot/dbbot/ops/rules/policy"
 	"github.com/dbbot/dbbot/ops/rules/task"
@@ -60,18 +62,18 @@ type RecoveryPointTaker interface {
 // wrap ops.ErrUnavailable or ops.ErrOutcomeUnclear.
 type StatementRunner interface {
 	// RunReadOnly calls read in a read-only transaction.
-	RunReadOnly(ctx context.Context, database string, read edit.TxFunc) (apply.Server, error)
+	RunReadOnly(ctx context.Context, database string, read relation.TxFunc) (apply.Server, error)
 	// ConnectToCopy connects to a copy of the database that /db restore has made. host is empty if the copy is on the same server.
-	ConnectToCopy(ctx context.Context, database, name, host string) (edit.CopyConnection, error)
-	ReadHistoryOfCopy(ctx context.Context, database string, copied edit.CopyConnection) (planner.History, error)
+	ConnectToCopy(ctx context.Context, database, name, host string) (fromcopy.Connection, error)
+	ReadHistoryOfCopy(ctx context.Context, database string, copied fromcopy.Connection) (planner.History, error)
 	ReadLiveAndCopiedHistories(
-		ctx context.Context, database string, copied edit.CopyConnection,
+		ctx context.Context, database string, copied fromcopy.Connection,
 	) (live, earlier toolhistory.State, err error)
 	NewSession(database string) runner.Session
 	migrations.TableWaiter
 	RunSteps(ctx context.Context, run runner.Run) (apply.Report, error)
 	RunBatches(
-		ctx context.Context, run runner.Run, batches edit.BatchRun, remainingBytes func(passedKeys int64) int64,
+		ctx context.Context, run runner.Run, batches batch.Run, remainingBytes func(passedKeys int64) int64,
 	) (runner.BatchResult, error)
 	DescribeShortage(ctx context.Context, database string, bytes int64) (string, error)
 	InspectOrphanedRun(ctx context.Context, database string, request approval.Request, steps int) (apply.OrphanedRun, error)

@@ -9,7 +9,9 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/fromcopy"
+	"github.com/dbbot/dbbot/ops/rows/relation"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
@@ -17,7 +19,7 @@ import (
 func UndoRowChangeCommand(t Tools) command.Command {
 	change := newRowChange(t, command.UndoInfo, func(v command.Values) (rowChangePlan, ops.Target, error) {
 		request, _ := v.Number("request")
-		target, undoTable := v.Databases()[0], edit.UndoTable{Request: int64(request)}
+		target, undoTable := v.Databases()[0], saved.UndoTable{Request: int64(request)}
 		return rowChangePlan{Alias: target.Database, UndoTable: undoTable, IncludeChanged: v.Word(command.IncludeChangedFlag) != ""}, target, nil
 	}, t.planUndo)
 	change.Redirect = t.redirectToMigrateDown
@@ -63,8 +65,9 @@ func (t Tools) planUndo(ctx context.Context, plan rowChangePlan) (planned comman
 	}
 
 	plan.UndoTable.RequestedAt = request.RequestedAt.UTC()
-	var preview edit.UndoPreview
-	server, err := t.Statements.RunReadOnly(ctx, plan.Alias, edit.StoreResult(&preview, plan.UndoTable.PreviewUndo(plan.IncludeChanged)))
+	var preview fromcopy.UndoPreview
+	server, err := t.Statements.RunReadOnly(ctx, plan.Alias,
+		relation.StoreResult(&preview, fromcopy.PreviewUndo(plan.UndoTable, plan.IncludeChanged)))
 	if err != nil {
 		return planned, err
 	}
@@ -80,7 +83,7 @@ func (t Tools) planUndo(ctx context.Context, plan rowChangePlan) (planned comman
 	return planned, nil
 }
 
-func nothingToUndoError(request approval.Request, preview edit.UndoPreview) error {
+func nothingToUndoError(request approval.Request, preview fromcopy.UndoPreview) error {
 	switch {
 	case len(preview.Skipped) > 0:
 		return nothingRestorableError(preview.Skipped)
@@ -104,8 +107,8 @@ func nothingToUndoError(request approval.Request, preview edit.UndoPreview) erro
 	}
 }
 
-func (r rowChangePlan) undoView(request approval.Request, preview edit.UndoPreview) answer.View {
-	rows, tables := edit.SumChangedRows(preview.Tables), namesOfTables(preview.Tables)
+func (r rowChangePlan) undoView(request approval.Request, preview fromcopy.UndoPreview) answer.View {
+	rows, tables := relation.SumChangedRows(preview.Tables), namesOfTables(preview.Tables)
 	count, returns := answer.FormatGroupedCount(rows, "row"), ops.Plural(int(rows), "returns", "return")
 	call := ops.Printable(command.FormatRequestLine(request), maxSQLRunes)
 	view := answer.View{
@@ -134,7 +137,7 @@ func (r rowChangePlan) undoView(request approval.Request, preview edit.UndoPrevi
 }
 
 // changedSinceSection is nil if nobody has changed the values of the request since.
-func (r rowChangePlan) changedSinceSection(later edit.LaterChanges) *answer.Section {
+func (r rowChangePlan) changedSinceSection(later fromcopy.LaterChanges) *answer.Section {
 	var lines []answer.Text
 	switch {
 	case len(later.ChangedSince) == 0:
@@ -150,13 +153,13 @@ func (r rowChangePlan) changedSinceSection(later edit.LaterChanges) *answer.Sect
 }
 
 // describeChangedValues returns "2 rows of users (plan and credits)".
-func describeChangedValues(later edit.LaterChanges) answer.Text {
+func describeChangedValues(later fromcopy.LaterChanges) answer.Text {
 	if len(later.ChangedColumns) == 0 {
 		return joinRowCounts(later.ChangedSince)
 	}
 	return answer.Textf("%v (%v)", joinRowCounts(later.ChangedSince), joinLiteralNames(later.ChangedColumns))
 }
 
-func describeDeletedSince(tables []edit.ChangedTable) answer.Text {
+func describeDeletedSince(tables []relation.ChangedTable) answer.Text {
 	return answer.Textf("Others have deleted %v since, which Undo does not bring back.", joinRowCounts(tables))
 }

@@ -7,12 +7,13 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/fromcopy"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
-func omitNotes(values int64) []edit.OmittedColumn {
-	return []edit.OmittedColumn{{Table: "public.orders", Name: "note", Values: values}}
+func omitNotes(values int64) []fromcopy.OmittedColumn {
+	return []fromcopy.OmittedColumn{{Table: "public.orders", Name: "note", Values: values}}
 }
 
 func formatSentences(section *answer.Section) []string {
@@ -24,12 +25,12 @@ func formatSentences(section *answer.Section) []string {
 
 func TestUndoCardNamesChangedColumnsAndWarnsOnlyOfLostValues(t *testing.T) {
 	for name, test := range map[string]struct {
-		changes  edit.ColumnChanges
+		changes  fromcopy.ColumnChanges
 		severity ops.Severity
 		want     []string
 	}{
 		"dropped": {
-			changes:  edit.ColumnChanges{Omitted: omitNotes(1200), Added: []string{"remark"}},
+			changes:  fromcopy.ColumnChanges{Omitted: omitNotes(1200), Added: []string{"remark"}},
 			severity: ops.Warning,
 			want: []string{
 				"note of orders was dropped, so Undo omits its 1,200 saved values.",
@@ -37,17 +38,17 @@ func TestUndoCardNamesChangedColumnsAndWarnsOnlyOfLostValues(t *testing.T) {
 			},
 		},
 		"dropped and empty": {
-			changes: edit.ColumnChanges{Omitted: omitNotes(0)},
+			changes: fromcopy.ColumnChanges{Omitted: omitNotes(0)},
 			want:    []string{"note of orders was dropped. These rows had no value in it."},
 		},
 		"renamed": {
-			changes: edit.ColumnChanges{Renamed: []edit.Rename{{Old: "note", New: "remark"}}},
+			changes: fromcopy.ColumnChanges{Renamed: []relation.Rename{{Old: "note", New: "remark"}}},
 			want:    []string{"note of orders was renamed to remark, and gets the saved values."},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			test.changes.Table = "public.orders"
-			section := changedColumnsSection([]edit.ColumnChanges{test.changes})
+			section := changedColumnsSection([]fromcopy.ColumnChanges{test.changes})
 
 			if got := formatSentences(section); !slices.Equal(got, test.want) {
 				t.Fatalf("got %q, want %q", got, test.want)
@@ -73,7 +74,7 @@ func TestApprovalOfUndoCoversOnlyTheOmissionsOnItsCard(t *testing.T) {
 	const olderPlan = `{"alias":"orders","system":"1","database":"orders","rows":3,
 		"of":{"Request":7,"Asked":"2026-12-20T10:00:00Z"}}`
 	for name, test := range map[string]struct {
-		approved, now []edit.OmittedColumn
+		approved, now []fromcopy.OmittedColumn
 		isCovered     bool
 	}{
 		"none":          {nil, nil, true},
@@ -102,7 +103,7 @@ func TestApprovalOfUndoCoversOnlyTheOmissionsOnItsCard(t *testing.T) {
 }
 
 func TestUndoOfOnlyADroppedColumnDoesNotCallTheRowsUnchanged(t *testing.T) {
-	preview := edit.UndoPreview{ColumnChanges: []edit.ColumnChanges{{Omitted: omitNotes(1)}}}
+	preview := fromcopy.UndoPreview{ColumnChanges: []fromcopy.ColumnChanges{{Omitted: omitNotes(1)}}}
 
 	const want = "There is nothing to undo, because the column note of orders was dropped."
 	if got := ops.ErrorMessage(nothingToUndoError(approval.Request{ID: 7}, preview), ""); got != want {

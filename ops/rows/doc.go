@@ -1,3 +1,7 @@
-// Package rows groups the work on an application's rows. It has no code of its own.
-// Package query reads them. Package edit changes them, restores them and undoes that. Begin with edit/statement.go.
+// Package rows groups the work on an application's rows. It has no code of its own, only the tests that cross its
+// packages.
+//
+// Package query reads rows. Package fix changes them with statements, batch changes very many, and fromcopy restores
+// them. These three build on relation, which describes tables and finds rows, and on saved, which keeps rows for an
+// undo. Begin with fix/statement.go.
 package rows

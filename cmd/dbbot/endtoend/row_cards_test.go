@@ -15,7 +15,7 @@ import (
 	"github.com/dbbot/dbbot/commands/rows"
 	"github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/fromcopy"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 	"github.com/dbbot/dbbot/ops/rules/policy"
 	"github.com/dbbot/dbbot/ops/testkit"
@@ -43,8 +43,8 @@ type localCopyRunner struct {
 	copyURL string
 }
 
-func (l localCopyRunner) ConnectToCopy(context.Context, string, string, string) (edit.CopyConnection, error) {
-	return edit.CopyConnection{Conn: clustertest.Connect(l.t, l.copyURL)}, nil
+func (l localCopyRunner) ConnectToCopy(context.Context, string, string, string) (fromcopy.Connection, error) {
+	return fromcopy.Connection{Conn: clustertest.Connect(l.t, l.copyURL)}, nil
 }
 
 // newRowRunner has a live database and a copy, both with rowCardsSchemaSQL.

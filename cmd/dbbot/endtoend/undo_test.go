@@ -10,7 +10,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/endtoend/worldtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -98,7 +98,7 @@ func TestUndoWithoutRowFixesNeedsApprovalsOfMigrateDownAndExpires(t *testing.T) 
 // backdateRequestByAWeek also renames the request's saved rows, whose name has its time, and makes all tasks due.
 func backdateRequestByAWeek(c *worldtest.Conversation, request int64) {
 	c.T.Helper()
-	const age = edit.UndoTTL + time.Hour
+	const age = saved.UndoTTL + time.Hour
 	const backdateSQL = `UPDATE dbbot.requests
 		SET asked = asked - interval '%v hours', ended = ended - interval '%[1]v hours' WHERE id = %d`
 	clustertest.Exec(c.T, c.World.State,
@@ -107,7 +107,7 @@ func backdateRequestByAWeek(c *worldtest.Conversation, request int64) {
 
 	nameSQL := fmt.Sprintf(`SELECT tablename::text FROM pg_tables WHERE tablename LIKE 'kept\_%d\_%%'`, request)
 	name := clustertest.QueryText(c.T, c.World.Shop.URL, nameSQL)
-	_, olderName, _ := strings.Cut(edit.NewMigrationUndoTable(request, time.Now().Add(-age), 0).String(), ".")
+	_, olderName, _ := strings.Cut(saved.NewMigrationUndoTable(request, time.Now().Add(-age), 0).String(), ".")
 	clustertest.Exec(c.T, c.World.Shop.URL, "ALTER TABLE dbbot_migrations."+name+" RENAME TO "+olderName)
 }
 

@@ -7,7 +7,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/runner"
 	"github.com/dbbot/dbbot/ops/pg/toolhistory"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/fromcopy"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/hosted"
@@ -27,7 +27,7 @@ func TestCopyHasNoHistoriesOfTheProvider(t *testing.T) {
 		"CREATE SCHEMA realtime CREATE TABLE schema_migrations (version bigint, inserted_at timestamp)",
 		"CREATE SCHEMA supabase_migrations CREATE TABLE schema_migrations (version text)",
 	)
-	copied := edit.CopyConnection{Conn: clustertest.Connect(t, copyURL)}
+	copied := fromcopy.Connection{Conn: clustertest.Connect(t, copyURL)}
 
 	tests := []struct {
 		server      string

@@ -12,7 +12,8 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/pg/connect"
 	"github.com/dbbot/dbbot/ops/pg/script"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/fix"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 )
 
 // This file fits a reverse to the rows of the real database, which it only reads.
@@ -58,11 +59,11 @@ func (r *Reverse) PreviewRows(
 
 	endsAt := time.Now().Add(previewTimeout)
 	writes := readWrites(file)
-	size := edit.NewSizeLimit(r.listSavedColumns())
+	size := fix.NewSizeLimit(r.listSavedColumns())
 	for _, i := range r.SavedStatements {
 		found, err := previewStatement(ctx, database.Conn, settingsSQL, file.Script.Statements[i], endsAt, size)
 		switch {
-		case errors.Is(err, edit.ErrTooManyRows):
+		case errors.Is(err, relation.ErrTooManyRows):
 			write, _ := writes.findPlainWrite(i)
 			r.stopSavingStatement(i)
 			r.LargeStatements = append(r.LargeStatements, i)
@@ -90,8 +91,8 @@ func (r *Reverse) listSavedColumns() map[string][]string {
 
 func previewStatement(
 	ctx context.Context, conn *pgx.Conn, settingsSQL string, statement script.Statement, endsAt time.Time,
-	size edit.SizeLimit,
-) (edit.FoundRows, error) {
+	size fix.SizeLimit,
+) (fix.FoundRows, error) {
 	defer connect.DiscardTransaction(ctx, conn)
 
 	limits := map[string]string{
@@ -134,7 +135,7 @@ func (r *Reverse) CheckTables(ctx context.Context, database connect.Reader) (*Re
 	}
 
 	const minRowBytes = 32
-	mayBeLarge := func(t SavedTable) bool { return !t.IsCopied() && t.Bytes > edit.MaxRows*minRowBytes }
+	mayBeLarge := func(t SavedTable) bool { return !t.IsCopied() && t.Bytes > relation.MaxRows*minRowBytes }
 	r.MayExceedRows = r.MayExceedRows && slices.ContainsFunc(r.Tables, mayBeLarge)
 	return r, nil
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/fix"
 )
 
 // A proof may lack the rows that would show a cascade or a trigger. So it first asks the catalogue what each plain
@@ -53,7 +53,7 @@ func (p *proof) readTableNames(ctx context.Context) (map[uint32]tableWrites, err
 }
 
 // saveWrittenTables skips the tables that the file has created, which names lacks.
-func (p *proof) saveWrittenTables(statement int, written edit.WrittenTables, names map[uint32]tableWrites) error {
+func (p *proof) saveWrittenTables(statement int, written fix.WrittenTables, names map[uint32]tableWrites) error {
 	listNames := func(oids []uint32) []string {
 		all := ops.Map(oids, func(oid uint32) string { return names[oid].Name })
 		return ops.Filter(all, func(name string) bool { return p.file.Before["TABLE "+name] != nil })

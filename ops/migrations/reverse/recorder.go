@@ -14,7 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops/pg/connect"
 	"github.com/dbbot/dbbot/ops/pg/script"
 	"github.com/dbbot/dbbot/ops/pg/toolhistory"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 )
 
 // After these attempts of a file, it runs without saving, so that the saving cannot be why it fails. The higher limit
@@ -76,7 +76,7 @@ func NewRecorders(set Set, request int64, requestedAt time.Time) []*Recorder {
 		if r == nil {
 			continue
 		}
-		table := edit.NewMigrationUndoTable(request, requestedAt, step)
+		table := saved.NewMigrationUndoTable(request, requestedAt, step)
 		recorders[step] = &Recorder{saver: saver{Reverse: r.clone(), table: table}}
 	}
 	return recorders

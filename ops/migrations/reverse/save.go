@@ -13,7 +13,9 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/pg/connect"
 	"github.com/dbbot/dbbot/ops/pg/script"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/fix"
+	"github.com/dbbot/dbbot/ops/rows/relation"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 )
 
 // The saver copies rows before the file changes them, and compares them afterwards (compare.go). It copies either the
@@ -31,11 +33,11 @@ const (
 // saver saves the values of one file, in that file's transaction. begin, copyTables and finish leave their settings.
 type saver struct {
 	*Reverse
-	table edit.UndoTable
+	table saved.UndoTable
 
 	writesBefore map[uint32]tableWrites // by OID
 	savedWrites  map[uint32]int64       // the updates and deletions of rows that the saver had found
-	found        edit.FoundRows         // of the running statement
+	found        fix.FoundRows          // of the running statement
 }
 
 // tableWrites is a value of writesSQL.
@@ -164,11 +166,11 @@ func checkCopiedBytes(tables []SavedTable) error {
 	return newReason("It changes values in %v of %s, and dbbot saves up to %v. "+
 		"In a larger table, it saves only a plain UPDATE or DELETE of up to %s and %v.",
 		ops.Bytes(bytes), DescribeTables(tables), ops.Bytes(MaxSavedBytes), FormatRowLimit(),
-		ops.Bytes(edit.MaxUndoBytes))
+		ops.Bytes(saved.MaxUndoBytes))
 }
 
 // FormatRowLimit says how many rows of one statement dbbot saves.
-func FormatRowLimit() string { return ops.GroupThousands(edit.MaxRows) + " rows" }
+func FormatRowLimit() string { return ops.GroupThousands(relation.MaxRows) + " rows" }
 
 // DescribeTables names the tables for a sentence.
 func DescribeTables(tables []SavedTable) string {
@@ -292,10 +294,10 @@ func (s *saver) saveStatement(ctx context.Context, tx *pgx.Conn, statement scrip
 	var bytes int64
 	var batch pgx.Batch
 	checkSize := func(row pgx.Row) error {
-		if err := row.Scan(&bytes); err != nil || bytes <= edit.MaxUndoBytes {
+		if err := row.Scan(&bytes); err != nil || bytes <= saved.MaxUndoBytes {
 			return err
 		}
-		return newReason("The rows that it changes are larger than %v.", ops.Bytes(edit.MaxUndoBytes))
+		return newReason("The rows that it changes are larger than %v.", ops.Bytes(saved.MaxUndoBytes))
 	}
 	for i, t := range s.Tables {
 		if addresses := s.found.FormatAddresses(s.findOID(t)); addresses != "" && !t.IsCopied() {
@@ -308,8 +310,8 @@ func (s *saver) saveStatement(ctx context.Context, tx *pgx.Conn, statement scrip
 	return tx.SendBatch(ctx, &batch).Close()
 }
 
-func toRowStatement(s script.Statement) edit.Statement {
-	return edit.Statement{Node: s.Node, SQL: s.Text}
+func toRowStatement(s script.Statement) fix.Statement {
+	return fix.Statement{Node: s.Node, SQL: s.Text}
 }
 
 // countSavedWrites follows each statement. It does nothing unless saveStatement has preceded that.

@@ -28,7 +28,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/runner"
 	"github.com/dbbot/dbbot/ops/pg/clients"
 	"github.com/dbbot/dbbot/ops/pg/script"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
@@ -215,7 +215,7 @@ func (s *shop) listReversesNewestFirst() (all []*reverse.Reverse) {
 
 func (s *shop) readSince() (since reverse.LaterWrites, _ error) {
 	read := reverse.ReadLaterWrites(s.recorders[0].History(), s.listReversesNewestFirst())
-	_, err := s.service.RunReadOnly(s.t.Context(), "shop", edit.StoreResult(&since, read))
+	_, err := s.service.RunReadOnly(s.t.Context(), "shop", relation.StoreResult(&since, read))
 	return since, err
 }
 
@@ -249,7 +249,7 @@ func (s *shop) undo(values map[string]string) reverse.LaterWrites {
 
 	var object string
 	read := reverse.FindRemainingDifference(s.recorders[0].History(), s.listReversesNewestFirst())
-	_, err = s.service.RunReadOnly(s.t.Context(), "shop", edit.StoreResult(&object, read))
+	_, err = s.service.RunReadOnly(s.t.Context(), "shop", relation.StoreResult(&object, read))
 	if err != nil || object != s.differingObject {
 		s.t.Errorf("the check after the undo found %q, %v", object, err)
 	}
@@ -260,7 +260,7 @@ func (s *shop) undo(values map[string]string) reverse.LaterWrites {
 func (s *shop) readUnreturned() (counts []reverse.Count) {
 	s.t.Helper()
 	read := reverse.ReadUnreturnedRows(s.listReversesNewestFirst())
-	_, err := s.service.RunReadOnly(s.t.Context(), "shop", edit.StoreResult(&counts, read))
+	_, err := s.service.RunReadOnly(s.t.Context(), "shop", relation.StoreResult(&counts, read))
 	testkit.FailOnError(s.t, err)
 	return counts
 }

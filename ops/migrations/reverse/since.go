@@ -12,7 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/pg/connect"
 	"github.com/dbbot/dbbot/ops/pg/toolhistory"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 )
 
 // countTimeoutSQL limits each count, because people wait for an undo during an outage.
@@ -117,7 +117,7 @@ func (r *Reverse) checkSavedRowsExist(ctx context.Context, tx *pgx.Conn) error {
 	if err := tx.QueryRow(ctx, "SELECT EXISTS (TABLE "+r.UndoTable+")").Scan(&exists); err != nil || exists {
 		return err
 	}
-	return &ops.Error{Message: lostRowsMessage, Hint: edit.LostRowsHint}
+	return &ops.Error{Message: lostRowsMessage, Hint: saved.LostRowsHint}
 }
 
 // findFirstDifference judges each object by the first reverse that relies on it.

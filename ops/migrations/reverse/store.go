@@ -9,16 +9,16 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops/pg/toolhistory"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 	"github.com/dbbot/dbbot/ops/rules/task"
 )
 
 // The reverses are in the state database, because they may contain secrets, and each role can read the record of the
 // steps in the migrated database.
-var storedRuns = task.Kind[Run]{Name: "reverses", Version: 1, TTL: edit.UndoTTL}
+var storedRuns = task.Kind[Run]{Name: "reverses", Version: 1, TTL: saved.UndoTTL}
 
 // provedSets carry the result of a rehearsal to the run, whose own rehearsal may fail.
-var provedSets = task.Kind[Set]{Name: "proved_reverses", Version: 1, TTL: edit.UndoTTL}
+var provedSets = task.Kind[Set]{Name: "proved_reverses", Version: 1, TTL: saved.UndoTTL}
 
 // SaveProvedSet takes a key that identifies the database and the files.
 func SaveProvedSet(ctx context.Context, store task.Store, key string, set Set) error {
@@ -62,7 +62,7 @@ func SaveRun(ctx context.Context, store task.Store, database string, run Run) er
 // ReadRun returns the zero value if the request has kept nothing, or if its saved rows have expired.
 func ReadRun(ctx context.Context, store task.Store, database string, request int64) (Run, error) {
 	record, err := storedRuns.Read(ctx, store, buildRunKey(database, request))
-	if err != nil || record.ReadAt.Sub(record.Value.RequestedAt) >= edit.UndoTTL {
+	if err != nil || record.ReadAt.Sub(record.Value.RequestedAt) >= saved.UndoTTL {
 		return Run{}, err
 	}
 	return record.Value, nil
@@ -71,7 +71,7 @@ func ReadRun(ctx context.Context, store task.Store, database string, request int
 // Summarize adds the unsummarized files to the others. It only reads the migrated database.
 func (r *Run) Summarize(ctx context.Context, tx *pgx.Conn) error {
 	for _, file := range r.Unsummarized {
-		s := saver{Reverse: file.Reverse, table: edit.NewMigrationUndoTable(r.Request, r.RequestedAt, file.Step)}
+		s := saver{Reverse: file.Reverse, table: saved.NewMigrationUndoTable(r.Request, r.RequestedAt, file.Step)}
 		var exists bool
 		err := tx.QueryRow(ctx, "SELECT pg_catalog.to_regclass($1) IS NOT NULL", s.table.String()).Scan(&exists)
 		if err == nil && exists { // otherwise it has saved nothing, or ReadLaterWrites refuses it

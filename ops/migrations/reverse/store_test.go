@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops/migrations/reverse"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 	"github.com/dbbot/dbbot/ops/rules/task"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
@@ -68,7 +68,7 @@ func TestStoredReverseOfVersion1GivesItsStatements(t *testing.T) {
 
 func TestStoredReverseExpiresWithItsSavedRows(t *testing.T) {
 	t.Parallel()
-	if run := readStoredRun(t, edit.UndoTTL+time.Minute); len(run.Files) > 0 {
+	if run := readStoredRun(t, saved.UndoTTL+time.Minute); len(run.Files) > 0 {
 		t.Errorf("run = %+v, want none", run)
 	}
 }
@@ -96,7 +96,7 @@ func TestReverseOfVersion19ReturnsItsValues(t *testing.T) {
 	})
 	*stored = reverse.Reverse{}
 	testkit.FailOnError(t, json.Unmarshal(encoded, stored))
-	clustertest.Exec(t, s.url, "DROP VIEW "+edit.NameValuesView(stored.UndoTable),
+	clustertest.Exec(t, s.url, "DROP VIEW "+saved.NameValuesView(stored.UndoTable),
 		"ALTER TABLE "+stored.UndoTable+" REPLICA IDENTITY DEFAULT")
 
 	if got := describeSince(s.undo(nil)); got != "removed unknown emails" {

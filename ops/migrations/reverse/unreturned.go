@@ -9,7 +9,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/relation"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 )
 
 // An undo deletes the saved rows whose table has their old values again. The others stay until the undo table expires,
@@ -88,7 +89,7 @@ func (s SavedTable) formatKeys(keys []map[string]string) (texts []string) {
 	columns := s.listKey()
 	for _, key := range keys {
 		getValue := func(c SavedColumn) string { return key[ops.UnquoteName(c.Name)] }
-		isTelling := func(c SavedColumn) bool { return !edit.IsOpaqueKey(c.Type, getValue(c)) }
+		isTelling := func(c SavedColumn) bool { return !relation.IsOpaqueKey(c.Type, getValue(c)) }
 		if !s.HasPrimaryKey || slices.ContainsFunc(columns, isTelling) {
 			return nil
 		}
@@ -121,7 +122,7 @@ func (r *Reverse) buildValuesSQL(t SavedTable, table string, name naming, condit
 
 	keySQL := joinMapped(t.listKey(), "", func(c SavedColumn) string { return "k.key ->> " + c.buildFieldSQL() + ", " })
 	return fmt.Sprintf(valuesSQL, ops.QuoteLiteral(describeName(t.Name)), keySQL+"NULL", presentSQL,
-		edit.NameValuesView(r.UndoTable), conditionSQL)
+		saved.NameValuesView(r.UndoTable), conditionSQL)
 }
 
 // JoinValueQueries returns one query for the values of all these rows, or "" if there is none.

@@ -8,7 +8,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/reverse"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -141,7 +141,7 @@ func TestOnlyReadersOfTheWholeTableCanReadItsSavedRows(t *testing.T) {
 	} {
 		s := newShop(t, "ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO visitor")
 		s.migrate(sql)
-		_, err := edit.RenewUndoReaders(t.Context(), clustertest.Connect(t, s.url))
+		_, err := saved.RenewUndoReaders(t.Context(), clustertest.Connect(t, s.url))
 		testkit.FailOnError(t, err)
 
 		table := s.listReversesNewestFirst()[0].UndoTable

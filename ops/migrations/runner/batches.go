@@ -13,7 +13,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/pg/connect"
 	"github.com/dbbot/dbbot/ops/pg/sideeffects"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/batch"
 )
 
 const (
@@ -34,13 +34,13 @@ type RoomChecker interface {
 
 // BatchResult also says whether the replicas and the disk could be checked.
 type BatchResult struct {
-	edit.BatchResult
+	batch.Result
 	UncheckedErr error
 }
 
 // RunBatches lets other requests run, and changes the rows. remainingBytes estimates the growth that is left.
 func (s Service) RunBatches(
-	ctx context.Context, run Run, batches edit.BatchRun, remainingBytes func(passedKeys int64) int64,
+	ctx context.Context, run Run, batches batch.Run, remainingBytes func(passedKeys int64) int64,
 ) (result BatchResult, err error) {
 	if s.requests != nil {
 		s.requests.LetOthersRun(ctx, run.Request)
@@ -59,7 +59,7 @@ func (s Service) RunBatches(
 		return c.HandOverToBatches(ctx)
 	}
 
-	result.BatchResult, err = batches.Run(ctx)
+	result.Result, err = batches.Run(ctx)
 	result.UncheckedErr = watch.err
 	_, isExplained := errors.AsType[*ops.Error](err)
 	if pgErr, isServerError := errors.AsType[*pgconn.PgError](err); isServerError && !isExplained {

@@ -8,7 +8,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/history"
 	"github.com/dbbot/dbbot/ops/pg/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/pg/toolhistory"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/fromcopy"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
@@ -21,7 +21,7 @@ func (s Service) ReadHistoryEntries(ctx context.Context, database string) (toolh
 // ReadLiveAndCopiedHistories reads which migrations of any tool the database has, and which it had at the time of a
 // copy.
 func (s Service) ReadLiveAndCopiedHistories(
-	ctx context.Context, database string, copied edit.CopyConnection,
+	ctx context.Context, database string, copied fromcopy.Connection,
 ) (live, earlier toolhistory.State, _ error) {
 	live, providerSchemas, err := s.readLiveHistories(ctx, database)
 	if err != nil {

@@ -21,7 +21,9 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
 	"github.com/dbbot/dbbot/ops/pg/connect"
 	"github.com/dbbot/dbbot/ops/pg/scratchserver"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/fromcopy"
+	"github.com/dbbot/dbbot/ops/rows/relation"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
@@ -92,7 +94,7 @@ func (s Service) ReadStatements(ctx context.Context, database string, versions [
 	return conn.ReadStatements(ctx, versions)
 }
 
-func (s Service) RunReadOnly(ctx context.Context, database string, read edit.TxFunc) (apply.Server, error) {
+func (s Service) RunReadOnly(ctx context.Context, database string, read relation.TxFunc) (apply.Server, error) {
 	session := s.NewSession(database)
 	defer session.Close()
 	return session.RunReadOnly(ctx, read)
@@ -100,7 +102,9 @@ func (s Service) RunReadOnly(ctx context.Context, database string, read edit.TxF
 
 // ConnectToCopy connects to a copy of a database. Without a host, the copy has the given name and is on the same server.
 // With a host, a provider has created the copy there, under the original name.
-func (s Service) ConnectToCopy(ctx context.Context, database, copyName, copyHostOrEmpty string) (edit.CopyConnection, error) {
+func (s Service) ConnectToCopy(
+	ctx context.Context, database, copyName, copyHostOrEmpty string,
+) (fromcopy.Connection, error) {
 	d := s.databases[database]
 	o := connect.Options{URL: d.RestoreURL, Database: copyName, DisplayName: database, URLSetting: "restore_url", Application: "dbbot"}
 	var passwordErr error
@@ -124,12 +128,12 @@ func (s Service) ConnectToCopy(ctx context.Context, database, copyName, copyHost
 	}
 
 	table := s.ConnectionOptions(database, approval.Request{}).HistoryTable()
-	return edit.CopyConnection{Conn: conn, History: table}, err
+	return fromcopy.Connection{Conn: conn, History: table}, err
 }
 
 // ReadHistoryOfCopy reads which migrations the database had at the time of a copy.
 func (s Service) ReadHistoryOfCopy(
-	ctx context.Context, database string, copied edit.CopyConnection,
+	ctx context.Context, database string, copied fromcopy.Connection,
 ) (planner.History, error) {
 	d := s.databases[database]
 	reading, err := history.NewSource(d.Tool, copied.History, database, d.URL).Read(ctx, copied.Conn)
@@ -137,10 +141,10 @@ func (s Service) ReadHistoryOfCopy(
 }
 
 // FindLosses finds what the database lacks of a copy. ConnectToCopy explains the name and the host, and
-// edit.CopyConnection the last file node.
+// fromcopy.Connection the last file node.
 func (s Service) FindLosses(
-	ctx context.Context, database, copyName, copyHost string, lastFileNode int64, scope edit.Scope,
-) (losses edit.Losses, _ error) {
+	ctx context.Context, database, copyName, copyHost string, lastFileNode int64, scope fromcopy.Scope,
+) (losses fromcopy.Losses, _ error) {
 	source, err := s.ConnectToCopy(ctx, database, copyName, copyHost)
 	if err != nil {
 		return losses, err
@@ -148,7 +152,7 @@ func (s Service) FindLosses(
 	defer source.Close(context.WithoutCancel(ctx))
 
 	source.LastFileNode = lastFileNode
-	_, err = s.RunReadOnly(ctx, database, edit.StoreResult(&losses, source.FindLosses(scope)))
+	_, err = s.RunReadOnly(ctx, database, relation.StoreResult(&losses, source.FindLosses(scope)))
 	return losses, err
 }
 
@@ -159,7 +163,7 @@ func (s Service) DropExpiredUndoTables(ctx context.Context, database string, now
 		return err
 	}
 	defer connect.Close(conn)
-	return edit.DropExpiredUndoTables(ctx, conn, now)
+	return saved.DropExpiredUndoTables(ctx, conn, now)
 }
 
 // RenewUndoReaders follows revoked privileges. It returns how many tables it has changed.
@@ -169,7 +173,7 @@ func (s Service) RenewUndoReaders(ctx context.Context, database string) (int, er
 		return 0, err
 	}
 	defer connect.Close(conn)
-	return edit.RenewUndoReaders(ctx, conn)
+	return saved.RenewUndoReaders(ctx, conn)
 }
 
 func (s Service) connectForUndoTables(ctx context.Context, database string) (*pgx.Conn, error) {

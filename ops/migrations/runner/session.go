@@ -12,7 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/review/livefacts"
 	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
 	"github.com/dbbot/dbbot/ops/pg/toolhistory"
-	"github.com/dbbot/dbbot/ops/rows/edit"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
@@ -30,7 +30,7 @@ type Session interface {
 	// It calls auditCreation before it creates dbbot's record.
 	TrackDrift(ctx context.Context, auditCreation func() error) (planner.Drift, error)
 	// RunReadOnly calls read in a read-only transaction.
-	RunReadOnly(ctx context.Context, read edit.TxFunc) (apply.Server, error)
+	RunReadOnly(ctx context.Context, read relation.TxFunc) (apply.Server, error)
 	Close()
 }
 
@@ -99,7 +99,7 @@ func (s *session) TrackDrift(ctx context.Context, auditCreation func() error) (d
 	return drift, err
 }
 
-func (s *session) RunReadOnly(ctx context.Context, read edit.TxFunc) (server apply.Server, err error) {
+func (s *session) RunReadOnly(ctx context.Context, read relation.TxFunc) (server apply.Server, err error) {
 	err = s.use(ctx, func(c *apply.Conn) error {
 		server = c.Server()
 		return c.RunReadOnly(ctx, read)

@@ -1,7 +1,7 @@
 // Package publication keeps dbbot's own tables out of logical replication. A subscriber stops at the first row of a
 // table that it lacks. PostgreSQL publishes no unlogged table, but empties it after a crash or a failover.
 //
-// Its tests are in ops/migrations/apply and ops/rows/edit.
+// Its tests are in ops/migrations/apply and ops/rows.
 package publication
 
 import (

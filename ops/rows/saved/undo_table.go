@@ -1,0 +1,345 @@
+package saved
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/pg/catalog/ownership"
+	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/pg/publication"
+	"github.com/dbbot/dbbot/ops/rows/relation"
+)
+
+const (
+	// UndoTTL is how long dbbot keeps saved rows.
+	UndoTTL = 7 * 24 * time.Hour
+	// MaxUndoBytes limits the saved rows of one request, and those of one table in a migration. A restore of very many
+	// rows may use maxUndoBytesPerRow for each instead.
+	MaxUndoBytes       = 256 << 20
+	maxUndoBytesPerRow = 1 << 10
+
+	Schema, undoTablePrefix = ownership.RecordSchema, ownership.UndoTablePrefix
+)
+
+// UndoTable is the table with the saved rows of one request: before the change (was) and after it (became). was is null for a new row, and
+// became for a deleted one. If the request has only updated rows of a table, both have only the columns that differ in some row.
+type UndoTable struct {
+	Request     int64
+	RequestedAt time.Time `json:"Asked"` // the number may repeat in another installation, so the table's name contains the time too
+
+	keepsWholeRows bool
+	report         ops.Progress // may be nil
+}
+
+// WithProgress makes a change report its phases. They count rows.
+func (u UndoTable) WithProgress(report ops.Progress) UndoTable {
+	u.report = report
+	return u
+}
+
+// WithWholeRows makes a change keep all columns of its rows, also those that do not differ.
+func (u UndoTable) WithWholeRows() UndoTable {
+	u.keepsWholeRows = true
+	return u
+}
+
+func (u UndoTable) BareName() string {
+	return fmt.Sprintf("%s%d_%x", undoTablePrefix, u.Request, u.RequestedAt.UnixMicro())
+}
+
+func (u UndoTable) String() string { return pgx.Identifier{Schema, u.BareName()}.Sanitize() }
+
+// nameFinalTable returns the name that the table which stays has during the change.
+func (u UndoTable) nameFinalTable() string {
+	return pgx.Identifier{Schema, "final_" + u.BareName()}.Sanitize()
+}
+
+const undoColumnsSQL = "relation text NOT NULL, key jsonb NOT NULL, was jsonb, became jsonb"
+
+// createWorkTableSQL creates the undo table for the time of the change. If dbbot writes a row itself, kind says how.
+const createWorkTableSQL = "CREATE UNLOGGED TABLE %[1]s " +
+	"(n bigint GENERATED ALWAYS AS IDENTITY, " + undoColumnsSQL + ", kind int);" +
+	"CREATE INDEX ON %[1]s (relation, n)"
+
+// createUndoTableSQL creates the undo table that stays. undo_readers.go explains why it has no identity.
+const createUndoTableSQL = "CREATE TABLE %s (n bigint NOT NULL, " + undoColumnsSQL + ")"
+
+// AddKeySQL returns a statement that adds the primary key. That is faster for a table that has its rows already.
+func (u UndoTable) AddKeySQL() string {
+	return "ALTER TABLE " + u.String() + " ADD PRIMARY KEY (relation, key)"
+}
+
+// RecordChange returns a TxFunc that creates the undo table and calls change, which saves whole rows and changes them.
+// Then it keeps what differs.
+func (u UndoTable) RecordChange(
+	result *ChangeResult, change func(context.Context, *relation.Catalog) error,
+) relation.TxFunc {
+	return func(ctx context.Context, tx *pgx.Conn) error {
+		*result = ChangeResult{} // the caller repeats the transaction after a lock timeout
+
+		err := connect.ExecScript(ctx, tx,
+			fmt.Sprintf(createWorkTableSQL, u),
+			fmt.Sprintf(createUndoTableSQL, u.nameFinalTable()), relation.ExactTextSQL)
+		if err != nil {
+			return err
+		}
+		if _, err := publication.ExcludeTable(ctx, tx, u.nameFinalTable()); err != nil {
+			return err
+		}
+
+		c := relation.NewCatalog(tx, relation.MaxRows)
+		c.LocksRows = true
+		c.Progress.Report = u.report
+		c.Progress.BeginPhase(relation.ComparingPhase, 0)
+		if err := change(ctx, c); err != nil {
+			return err
+		}
+		return u.keepDifferences(ctx, c, max(MaxUndoBytes, result.Rows*maxUndoBytesPerRow))
+	}
+}
+
+func CheckApprovedRows(rows, maxRows int64) error {
+	if rows <= maxRows {
+		return nil
+	}
+	return &ops.Error{
+		Message: fmt.Sprintf("This now affects %s, but at most %d were approved. Nothing was changed.",
+			ops.FormatCount(int(rows), "row"), maxRows),
+		Hint: "Request it again to see the new number.",
+	}
+}
+
+func (u UndoTable) Exists(ctx context.Context, tx *pgx.Conn) (bool, error) {
+	return relation.HasTable(ctx, tx, u.String())
+}
+
+// SaveCurrentRows saves rows as they are before the change. A row that an earlier statement of the request has saved
+// keeps that state.
+func (u UndoTable) SaveCurrentRows(ctx context.Context, c *relation.Catalog, t *relation.Table, keys []string) error {
+	const saveSQL = "INSERT INTO %s (relation, key, was) SELECT $2, %s, %s FROM %s ON CONFLICT DO NOTHING"
+	sql := fmt.Sprintf(saveSQL, u, t.KeySQL(), t.RowSQL(), t.RowsWithKeysSQL())
+
+	for page := range slices.Chunk(keys, relation.PageRows) {
+		if _, err := relation.ByLookups.Exec(ctx, c.Conn, sql, page, t.Name); err != nil {
+			return err
+		}
+		c.Progress.AddRows(len(page))
+	}
+	return nil
+}
+
+// SaveRelatedRows saves the rows that foreign keys will change, and tells the watch of all changes.
+func (u UndoTable) SaveRelatedRows(ctx context.Context, watch *TriggerWatch, changes *relation.ChangeSet) error {
+	for _, changed := range changes.Tables {
+		watch.ExpectWrites(changed.Table, changed.Writes)
+		if err := u.SaveCurrentRows(ctx, watch.Catalog, changed.Table, changed.RelatedKeys); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// keepDifferences replaces the undo table by one with what the change has changed. An UPDATE would not free the space of the rest.
+func (u UndoTable) keepDifferences(ctx context.Context, c *relation.Catalog, maxBytes int64) error {
+	c.Progress.BeginPhase(relation.KeepingPhase, 0)
+	tables, err := u.ListTables(ctx, c)
+	if err != nil {
+		return err
+	}
+
+	wholeRowsName := "whole_" + u.BareName()
+	wholeRows := pgx.Identifier{Schema, wholeRowsName}.Sanitize()
+	err = connect.ExecScript(ctx, c.Conn,
+		fmt.Sprintf("ALTER TABLE %s RENAME TO %s", u, wholeRowsName),
+		fmt.Sprintf("ALTER TABLE %s RENAME TO %s", u.nameFinalTable(), u.BareName()))
+	if err != nil {
+		return err
+	}
+
+	for _, t := range tables {
+		if err := u.keepDifferencesOfTable(ctx, c.Conn, t, wholeRows); err != nil {
+			return err
+		}
+	}
+
+	if err := connect.ExecScript(ctx, c.Conn, "DROP TABLE "+wholeRows, u.AddKeySQL()); err != nil {
+		return err
+	}
+	if err := u.CheckSize(ctx, c.Conn, maxBytes); err != nil {
+		return err
+	}
+	if err := u.recordLayout(ctx, c.Conn, tables); err != nil {
+		return err
+	}
+	return SetReaders(ctx, c.Conn, u.String(), relation.ListTableNames(tables))
+}
+
+func (u UndoTable) listTableNames(ctx context.Context, tx *pgx.Conn) ([]string, error) {
+	return relation.QueryTexts(ctx, tx, "SELECT relation FROM "+u.String()+" GROUP BY relation ORDER BY min(n)")
+}
+
+// ListTables returns the tables that have saved rows.
+func (u UndoTable) ListTables(ctx context.Context, c *relation.Catalog) (tables []*relation.Table, _ error) {
+	names, err := u.listTableNames(ctx, c.Conn)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, name := range names {
+		t, err := c.FindExistingTable(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		tables = append(tables, t)
+	}
+	return tables, nil
+}
+
+// keepDifferencesOfTable copies the saved rows of a table, with what they have become.
+func (u UndoTable) keepDifferencesOfTable(
+	ctx context.Context, tx *pgx.Conn, t *relation.Table, wholeRows string,
+) error {
+	const foundSQL = "(SELECT n, key, was, %s AS became FROM %s k WHERE relation = $1 OFFSET 0) found"
+	rowsSQL := fmt.Sprintf(foundSQL, t.CurrentRowSQL(t.SavedColumns()), wholeRows)
+
+	omitted, err := u.findUnchangedColumns(ctx, tx, t, rowsSQL)
+	if err != nil {
+		return err
+	}
+
+	const keepSQL = "INSERT INTO %s SELECT n, $1, key, was - $2::text[], became - $2::text[] FROM %s"
+	_, err = relation.ByLookups.Exec(ctx, tx, fmt.Sprintf(keepSQL, u, rowsSQL), t.Name, append([]string{}, omitted...))
+	return err
+}
+
+// unchangedColumnsSQL selects those of the columns $2 that are the same in all rows. A new or deleted row differs in
+// every column, so the first of them ends the search.
+const unchangedColumnsSQL = `SELECT CASE
+	WHEN EXISTS (SELECT FROM %[1]s WHERE (was IS NULL) <> (became IS NULL)) THEN '{}'
+	ELSE ARRAY(
+		SELECT pg_catalog.unnest($2::text[])
+		EXCEPT
+		SELECT c.key FROM %[1]s, pg_catalog.jsonb_each(was) c WHERE c.value IS DISTINCT FROM became -> c.key)
+	END`
+
+func (u UndoTable) findUnchangedColumns(
+	ctx context.Context, tx *pgx.Conn, t *relation.Table, rowsSQL string,
+) ([]string, error) {
+	if u.keepsWholeRows {
+		return nil, nil
+	}
+	return relation.LookUpValue[[]string](ctx, tx,
+		fmt.Sprintf(unchangedColumnsSQL, rowsSQL), t.Name, t.WritableColumns())
+}
+
+// sharedRowSQL finds out whether two saved keys of the table $1 lead to the same row.
+const sharedRowSQL = `SELECT EXISTS (
+	SELECT FROM %s k, LATERAL (SELECT t.tableoid, t.ctid FROM %s t WHERE %s OFFSET 0) t
+	WHERE k.relation = $1
+	GROUP BY t.tableoid, t.ctid
+	HAVING pg_catalog.count(*) > 1)`
+
+// CheckOneKeyPerRow returns an *ops.Error if two keys in an undo table find the same row, such as Bob and bob in a
+// citext column. An undo would delete that row and restore nothing.
+func (u UndoTable) CheckOneKeyPerRow(ctx context.Context, c *relation.Catalog) error {
+	tables, err := u.ListTables(ctx, c)
+	if err != nil {
+		return err
+	}
+
+	for _, t := range tables {
+		isShared, err := relation.LookUpValue[bool](ctx, c.Conn,
+			fmt.Sprintf(sharedRowSQL, u, t.Name, t.HasKeySQL()), t.Name)
+		if err != nil {
+			return err
+		}
+
+		if isShared {
+			return &ops.Error{
+				Message: "This gives a key of " + ops.PrintableName(t.Name) + " another spelling, " +
+					"which dbbot could not undo. Nothing was changed.",
+				Hint: "Keep the key's spelling, or request each statement on its own.",
+			}
+		}
+	}
+	return nil
+}
+
+// CheckSize returns an *ops.Error if the saved rows are too large.
+func (u UndoTable) CheckSize(ctx context.Context, tx *pgx.Conn, maxBytes int64) error {
+	var bytes int64
+	err := tx.QueryRow(ctx, "SELECT pg_catalog.pg_total_relation_size($1::regclass)", u.String()).Scan(&bytes)
+	if err != nil || bytes <= maxBytes {
+		return err
+	}
+
+	const message = "The rows are larger than %s, the most that dbbot can undo. Nothing was changed."
+	return &ops.Error{Message: fmt.Sprintf(message, ops.Bytes(maxBytes)), Hint: "Change fewer rows at a time."}
+}
+
+// undoTablesSQL selects the tables of the schema $1 that look like undo tables, and that the role may alter.
+const undoTablesSQL = `SELECT c.relname::text
+	FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
+	WHERE n.nspname = $1 AND c.relname ~ '^kept_\d+_[0-9a-f]+$' AND pg_catalog.pg_has_role(c.relowner, 'USAGE')`
+
+// listUndoTables returns the undo tables that meet a condition on c, their row in pg_class.
+func listUndoTables(ctx context.Context, tx *pgx.Conn, conditionSQL string) (tables []UndoTable, _ error) {
+	names, err := relation.QueryTexts(ctx, tx, undoTablesSQL+" AND "+conditionSQL, Schema)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, name := range names {
+		var request, requestedAt int64
+		_, err := fmt.Sscanf(name, undoTablePrefix+"%d_%x", &request, &requestedAt)
+		u := UndoTable{Request: request, RequestedAt: time.UnixMicro(requestedAt)}
+		if err == nil && u.BareName() == name {
+			tables = append(tables, u)
+		}
+	}
+	return tables, nil
+}
+
+// DropExpiredUndoTables drops the undo tables that are older than UndoTTL.
+func DropExpiredUndoTables(ctx context.Context, tx *pgx.Conn, now time.Time) error {
+	tables, err := listUndoTables(ctx, tx, "true")
+	if err != nil {
+		return err
+	}
+
+	for _, u := range tables {
+		if now.Sub(u.RequestedAt) < UndoTTL {
+			continue
+		}
+		if _, err := tx.Exec(ctx, "DROP TABLE "+u.String()+" CASCADE"); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// LostRowsHint follows a message about saved rows that PostgreSQL has emptied.
+const LostRowsHint = "They were unlogged, because of a publication. A backup may have the old values: /db restore."
+
+// CheckNotLost returns an *ops.Error if the table of a row fix or a series had rows, and has none now.
+func (u UndoTable) CheckNotLost(ctx context.Context, tx *pgx.Conn) error {
+	var isLost bool
+	const lostSQL = `SELECT relpersistence = 'u' AND NOT EXISTS (TABLE %s)
+		FROM pg_catalog.pg_class WHERE oid = $1::regclass`
+	err := tx.QueryRow(ctx, connect.MarkOwnQuery(fmt.Sprintf(lostSQL, u)), u.String()).Scan(&isLost)
+	if err != nil || !isLost {
+		return err
+	}
+
+	layout, err := u.ReadLayout(ctx, tx)
+	if err != nil || len(layout.Tables) == 0 {
+		return err
+	}
+	message := fmt.Sprintf("A crash or failover has lost the saved rows of #%d.", u.Request)
+	return &ops.Error{Message: message, Hint: LostRowsHint}
+}
