@@ -90,7 +90,8 @@ func (b batchCard) earlierRunSection() *answer.Section {
 	}
 	if len(b.changedBy) > 0 {
 		severity = max(severity, ops.Warning)
-		lines = append(lines, answer.Textf("%s changed the columns of this statement since.", nameRequests(b.changedBy)))
+		const format = "%s changed the columns of this statement since."
+		lines = append(lines, answer.Textf(format, nameRequests(b.changedBy)))
 	}
 	for _, other := range b.OtherRequests {
 		severity = max(severity, ops.Warning)

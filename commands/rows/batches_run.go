@@ -107,7 +107,8 @@ func (t Tools) inspectOrphanedBatches(
 		return command.ChangeNotDone, answer.View{Result: ops.RequestResult{Rows: &ops.RowBalance{}}}, nil
 	case position.IsLost && !position.IsFinished:
 		title := "It is not known how many rows of " + formatTableName(plan.Batches.Table) + " changed"
-		return command.ChangeUnclear, plan.unfinishedBatchesView(request, title, answer.PlainText(lostPositionText)), nil
+		view := plan.unfinishedBatchesView(request, title, answer.PlainText(lostPositionText))
+		return command.ChangeUnclear, view, nil
 	case !position.IsFinished:
 		view := plan.stoppedBatchesView(request, position.ChangedRows)
 		return command.ChangePartial, view, nil

@@ -11,7 +11,8 @@ import (
 const (
 	timeKeySQL = `CREATE TABLE things (
 			id int, at timestamptz, total int DEFAULT 1, note text, PRIMARY KEY (at, id));
-		INSERT INTO things SELECT n, timestamptz '2026-01-01' + n * interval '1.000001 s' FROM generate_series(1, 300) n`
+		INSERT INTO things SELECT n, timestamptz '2026-01-01' + n * interval '1.000001 s'
+			FROM generate_series(1, 300) n`
 
 	partitionKeySQL = `CREATE TABLE things (
 			id int, status text DEFAULT 'open', total int DEFAULT 1, note text, PRIMARY KEY (id, status))

@@ -147,7 +147,8 @@ func TestUpdateBesideSteadyInsertsKeepsItsUndo(t *testing.T) {
 	t.Parallel()
 	testkit.SkipIfShort(t)
 	s := newShop(t, "")
-	set := s.rehearse("UPDATE orders SET total = total + 1 + length(pg_sleep(CASE id WHEN 1 THEN 1.1 ELSE 0 END)::text)")
+	const sql = "UPDATE orders SET total = total + 1 + length(pg_sleep(CASE id WHEN 1 THEN 1.1 ELSE 0 END)::text)"
+	set := s.rehearse(sql)
 
 	inserts := 0
 	s.afterSaving = func() {
