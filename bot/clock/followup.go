@@ -185,7 +185,9 @@ func (s *Scheduler) checkAfterChangeAndUpdateCard(
 	if result.ThreadView != nil {
 		replies = append(replies, replyAfterChange(r, *result.ThreadView))
 	}
-	return state.SupplementCard(ctx, card, bot.CardSupplement{Section: result.CardSection, CheckCount: dueCount}.Encode(), replies...)
+	supplement.Section = result.CardSection
+	supplement.CheckCount = dueCount
+	return state.SupplementCard(ctx, card, supplement.Encode(), replies...)
 }
 
 // fetchReleases asks Vercel, because the records can be a minute old. Without an answer, they have to do.

@@ -17,6 +17,7 @@ import (
 	"github.com/dbbot/dbbot/ops/platform/logsource"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
 	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/state/storage"
 	"github.com/dbbot/dbbot/ops/status/alarm"
 	"github.com/dbbot/dbbot/ops/testkit"
 )
@@ -72,6 +73,21 @@ func TestMigrationIsCheckedFiveTimesInTheNextHalfHour(t *testing.T) {
 	}
 	if supplement := bot.ParseCardSupplement(n.supplements[id]); supplement.CheckCount != len(followUpTimes) || supplement.Section.Summary.String() != "look 5" {
 		t.Errorf("card supplement = %+v, want the result of the fifth check", supplement)
+	}
+}
+
+func TestFollowUpCheckLeavesAnUndoneCardUndone(t *testing.T) {
+	n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
+	n.FollowUp = func(context.Context, approval.Request, alarm.State) (incidents.FollowUp, bool) {
+		return incidents.FollowUp{CardSection: answer.Section{Title: "Since then"}}, true
+	}
+	id := n.addFinishedMigration(t, "ana migrates")
+	undone := bot.CardSupplement{Undos: answer.NonEmptyLines("Ana undid it."), IsUndone: true}
+	testkit.FailOnError(t, n.SupplementCard(t.Context(), storage.Message{RequestID: id}, undone.Encode()))
+
+	n.advanceAndTick(t, 2*minute)
+	if got := bot.ParseCardSupplement(n.supplements[id]); !got.IsUndone || len(got.Undos) != 1 || got.CheckCount != 1 {
+		t.Errorf("card supplement = %+v, want the undo and the first check", got)
 	}
 }
 
