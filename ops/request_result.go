@@ -20,9 +20,9 @@ type RequestResult struct {
 // UndoneFiles are migrations of one request that another request has undone.
 type UndoneFiles struct {
 	Request    int64
-	Names      []string
-	OnlyValues bool // they are still applied
-	IsComplete bool // the request has no other migration to undo
+	Names      []string // empty if it has changed rows instead
+	OnlyValues bool     // they are still applied
+	IsComplete bool     // the request has no other migration to undo
 }
 
 // RowBalance says by how many rows a request has made tables smaller.

@@ -245,5 +245,6 @@ var UndoInfo = declare(CommandInfo{
 		{Name: "request", Kind: NumberArg, Hint: "what it has changed is reverted"},
 		{Name: "database", Kind: DatabaseArg, Hint: "where it ran"},
 		{Name: IncludeChangedFlag, Kind: FlagArg, Hint: "also overwrite values that somebody has changed since"},
+		{Name: RestoreAsIsFlag, Kind: FlagArg, Optional: true, Hint: "keep old values that a migration has changed"},
 	},
 })

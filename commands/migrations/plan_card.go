@@ -63,7 +63,7 @@ func (m migrationPreview) listCircumstances() (paragraphs []*answer.Section) {
 		answer.Paragraph(ops.Critical, answer.NonEmptyLines(m.suggestBaseline())...),
 		answer.Paragraph(ops.Warning, m.describeEarlierLosses()...),
 		answer.Paragraph(ops.Warning, describeCommitDoubts(m.Set.Commit)),
-		m.unreturnedRowsSection(),
+		m.namedRowsSection(), m.searchTimeParagraph(),
 		m.appliedCopiesSection(), m.repeatedFileSection(), m.laterReadersParagraph(),
 		m.changedFilesSection(), m.branchConflictSection(), m.unseenDeploymentSection(),
 		m.notTriedSection(), m.uncheckedValuesSection(ops.NoSeverity, m.listUnprovenRestrictions()),

@@ -69,6 +69,8 @@ type MigrationPlan struct {
 	Values           map[string]string `json:"values,omitempty"`
 	AppliesDeletions bool              `json:"applies_deletions,omitempty"`
 
+	DestroysValues bool `json:"destroys_values,omitempty"` // see reverse.UndoRun
+
 	KeepsHistory bool `json:"keeps_history,omitempty"` // the steps return values, and their migrations stay applied
 }
 

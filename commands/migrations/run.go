@@ -65,6 +65,8 @@ func describeMigrationDifference(approvedPlan, newPlan MigrationPlan) string {
 	}
 
 	switch { // these come last, because a changed file can cause them
+	case newPlan.DestroysValues && !approvedPlan.DestroysValues:
+		return "Since the approval, the application has written values that this would destroy."
 	case approvedPlan.Backup != newPlan.Backup && newPlan.Backup == impossibleBackup:
 		return "No copy is possible now, and the approved card did not say so."
 	case approvedPlan.Backup != newPlan.Backup:
@@ -142,6 +144,7 @@ func (m migrationPreview) buildPlan() MigrationPlan {
 		Undo:             m.undoPlan,
 		Values:           m.undo.choices.Values,
 		AppliesDeletions: m.undo.choices.AppliesDeletions,
+		DestroysValues:   len(m.undo.since.Destroyed) > 0,
 		KeepsHistory:     m.undo.keepsHistory,
 	}
 	p.Steps = ops.Map(m.steps, func(s apply.PreparedStep) plannedStep {
@@ -187,6 +190,10 @@ func (m migrationChange) createRecoveryPointAndMigrate(
 	if view, err := plan.recovery().AwaitTablesFirst(ctx, m.tools.Migrator, &run); err != nil {
 		return view, err
 	}
+	undo := newUndoRun(request, plan, stored)
+	if err := m.tools.observeUndo(ctx, &undo, steps); err != nil {
+		return answer.View{}, err
+	}
 	recoveryPoint, err := m.tools.createRecoveryPoint(ctx, request, plan.Alias, plan.recovery(), "Nothing was migrated", progress)
 	if err != nil && ctx.Err() != nil { // a backup that failed by itself reports its own error
 		return answer.View{
@@ -214,7 +221,7 @@ func (m migrationChange) createRecoveryPointAndMigrate(
 	view := buildRunView(request, files.Set, plan, steps, report, err)
 	if plan.Steps[0].Down {
 		view.Short.AddParagraph(ops.NoSeverity, plan.describePartialRun(len(report.FinishedSteps)))
-		view.AddResults(m.tools.checkUnreturnedRows(ctx, request, plan, len(report.FinishedSteps)))
+		view.AddResults(m.tools.listRowResults(ctx, undo, len(report.FinishedSteps))...)
 		m.tools.noteUndoneFiles(ctx, &view, request, plan)
 	} else {
 		m.tools.offerUndo(ctx, &view, recording, report)
@@ -293,21 +300,21 @@ func (m migrationChange) endAndInspectOrphanedRun(
 	if result.Outcome != apply.NoStepDone {
 		view = m.tools.AddOrphanedRecoveryPoint(ctx, request, plan.Alias, plan.recovery(), view)
 	}
-	var unreturned *answer.Section
+	var rowResults []*answer.Section
 	if plan.Steps[0].Down {
-		unreturned = m.tools.checkUnreturnedRows(ctx, request, plan, len(result.FinishedSteps))
+		rowResults = m.tools.listOrphanedRowResults(ctx, request, plan, len(result.FinishedSteps))
 		m.tools.noteUndoneFiles(ctx, &view, request, plan)
 	}
 	switch result.Outcome {
 	case apply.AllStepsDone:
 		view = view.WithShortTitle(requests.PastPlanTitle(request))
-		view.AddResults(unreturned)
+		view.AddResults(rowResults...)
 		m.tools.offerUndoOfOrphanedRun(ctx, &view, request, plan)
 		return command.ChangeDone, view, nil
 	case apply.SomeStepsDone:
 		view.Lead = plan.describePartialRun(len(result.FinishedSteps))
 		view = view.WithShortTitle("Failed: " + requests.PlanTitle(request))
-		view.AddResults(unreturned)
+		view.AddResults(rowResults...)
 		m.tools.offerUndoOfOrphanedRun(ctx, &view, request, plan)
 		return command.ChangePartial, view, nil
 	case apply.NoStepDone:

@@ -9,14 +9,15 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/savedrows"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
-	"github.com/dbbot/dbbot/ops/migrations/reverse"
 	"github.com/dbbot/dbbot/ops/migrations/review"
 	"github.com/dbbot/dbbot/ops/migrations/review/harm"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 )
 
 // This file has what the card of an undo says beyond the ordinary review.
@@ -146,23 +147,21 @@ func (m migrationPreview) timeLocksOfReverse(step int) (warning []lint.Finding) 
 }
 
 // buildLossFinding keeps the level that the linter gives the drop, and with it the policy's number of approvals.
-func (m migrationPreview) buildLossFinding(count reverse.Count, step int) lint.Finding {
+func (m migrationPreview) buildLossFinding(count saved.Count, step int) lint.Finding {
 	loss := lint.Finding{Rule: "drop-table", Level: lint.Warning, Step: step, Statement: -1, LosesData: true}
-	rows := answer.FormatGroupedCount(count.Rows, "row")
-	if count.IsUpperLimit {
-		rows = "at most " + rows
-	}
+	rows := savedrows.FormatRowCount(count)
+	column := savedrows.DescribeColumn(count)
 	switch {
 	case count.IsUnknown:
-		loss.Message = fmt.Sprintf("dbbot could not count what was written to %s since.", describeColumn(count))
+		loss.Message = fmt.Sprintf("dbbot could not count what was written to %s since.", column)
 	case count.Column == "":
-		loss.Message = fmt.Sprintf("This destroys %s written to %s since.", rows, count.Table)
+		loss.Message = fmt.Sprintf("This destroys %s written to %s since.", rows, column)
 	default:
-		loss.Message = fmt.Sprintf("This destroys the values of %s in %s written since.", describeColumn(count), rows)
+		loss.Message = fmt.Sprintf("This destroys the values of %s in %s written since.", column, rows)
 	}
 
 	for _, f := range m.Findings {
-		isOfTable := strings.TrimPrefix(f.Table, "public.") == count.Table
+		isOfTable := strings.TrimPrefix(f.Table, "public.") == count.Table.Describe()
 		if f.LosesData && isOfTable && f.Level == lint.Severe && strings.HasPrefix(f.Rule, "drop-") {
 			loss.Level = lint.Severe
 		}
@@ -171,19 +170,10 @@ func (m migrationPreview) buildLossFinding(count reverse.Count, step int) lint.F
 }
 
 // buildRemovalFinding is for values that the migration has moved. Their old form returns although the new one is gone.
-func buildRemovalFinding(count reverse.Count, step int) lint.Finding {
+func buildRemovalFinding(count saved.Count, step int) lint.Finding {
 	loss := lint.Finding{Rule: "drop-table", Level: lint.Warning, Step: step, Statement: -1, LosesData: true}
-	loss.Message = fmt.Sprintf("Since the migration, %s of %s lost what it had written there. The old values return.",
-		answer.FormatGroupedCount(count.Rows, "row"), describeColumn(count))
-	if count.IsUnknown {
-		loss.Message = fmt.Sprintf("dbbot does not know whether values of %s were removed since. They would return.",
-			describeColumn(count))
-	}
+	loss.Message = savedrows.DescribeNamed([]saved.Count{count}, savedrows.Forecast)[0]
 	return loss
-}
-
-func describeColumn(count reverse.Count) string {
-	return strings.TrimSuffix(count.Table+"."+count.Column, ".")
 }
 
 // listAppsWithMigration returns the live releases that have a migration which the plan undoes, or may have one.

@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/reverse"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 	"github.com/dbbot/dbbot/ops/rules/task"
 	"github.com/dbbot/dbbot/ops/testkit/tasktest"
@@ -40,15 +41,15 @@ func TestUndoThatRemovesRowsCountsAsALackingMigration(t *testing.T) {
 	down := apply.PreparedStep{Step: planner.Step{Migration: migration, Down: true}}
 
 	for _, tt := range []struct {
-		changes reverse.SavedChanges
+		changes saved.Changes
 		want    bool
 	}{
-		{reverse.SavedChanges{Updated: 3}, true},
-		{reverse.SavedChanges{Deleted: 3}, true},
-		{reverse.SavedChanges{Inserted: 3}, false},
-		{reverse.SavedChanges{Updated: 3, Inserted: 1}, false},
+		{saved.Changes{Updated: 3}, true},
+		{saved.Changes{Deleted: 3}, true},
+		{saved.Changes{Inserted: 3}, false},
+		{saved.Changes{Updated: 3, Inserted: 1}, false},
 	} {
-		saved := &reverse.Reverse{Tables: []reverse.SavedTable{{SavedChanges: tt.changes}}}
+		saved := &reverse.Reverse{Tables: []reverse.SavedTable{{Changes: tt.changes}}}
 		stored := storedReverses{{Files: []reverse.StoredFile{{Name: migration.Name, Reverse: saved}}}}
 		if got := stored.changesOnlyRows(down); got != tt.want {
 			t.Errorf("%+v: got %t, want %t", tt.changes, got, tt.want)

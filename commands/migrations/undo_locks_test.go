@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/reverse"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/locking"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 )
 
 func TestUndoWarnsOfItsLocksByTheNumberOfReturningRows(t *testing.T) {
@@ -27,7 +28,7 @@ func TestUndoWarnsOfItsLocksByTheNumberOfReturningRows(t *testing.T) {
 		"few rows, large table":  {300, lint.StatementWork{Duration: time.Minute}, ""},
 		"measured on their copy": {300, lint.StatementWork{Duration: 6 * time.Second, IsMeasured: true}, warning},
 	} {
-		table := reverse.SavedTable{SavedChanges: reverse.SavedChanges{Updated: tt.rows}}
+		table := reverse.SavedTable{Changes: saved.Changes{Updated: tt.rows}}
 		saved := &reverse.Reverse{First: []string{addColumn}, Tables: []reverse.SavedTable{table}}
 		migration := planner.Migration{Name: "2_source", Down: planner.NewGeneratedFile("2_source", sql, sql)}
 		lock := locking.Lock{Relation: "public.likes", Mode: locking.AccessExclusive}

@@ -60,6 +60,7 @@ type undoPreview struct {
 	keepsHistory bool
 	laterReaders []string // with keepsHistory: the later migrations that read the tables
 
+	hasQueryLogin   bool
 	breaksNewerCode bool // it drops, renames or requires something
 }
 
@@ -83,6 +84,7 @@ func (t Tools) chooseUndoSteps(
 		})
 	}
 	m.undo = undoPreview{stored: stored, reverseRefusal: wanted.reverseRefusal}
+	m.undo.hasQueryLogin = t.Databases[m.Target.Database].HasQueryLogin
 
 	steps, err = chooseSteps(stored.addToStatus(m.Status), wanted)
 	if err == nil && wanted.keepsHistory {
@@ -125,7 +127,9 @@ func (t Tools) chooseUndoSteps(
 
 	for i, step := range steps {
 		if _, file, _ := stored.find(step.Migration.Name); step.File().IsGenerated {
-			steps[i].Migration = buildReversedMigration(file, m.undo.choices)
+			choices := m.undo.choices
+			_, choices.Older = stored.listReverses(steps[i+1:])
+			steps[i].Migration = buildReversedMigration(file, choices)
 		}
 	}
 	return steps, nil
@@ -276,14 +280,29 @@ func (t Tools) addStoredReverses(
 		if err != nil {
 			return set, nil, err
 		}
-
+		run.Files = ops.Filter(run.Files, func(file reverse.StoredFile) bool { return file.Name == step.Name })
 		stored = append(stored, run)
-		if _, file, isFound := (storedReverses{run}).find(step.Name); isFound {
+	}
+
+	for i, step := range plan.Steps {
+		if _, file, isFound := stored.find(step.Name); isFound {
+			choices := plan.getChoices()
+			choices.Older = stored.listPlannedReverses(plan.Steps[i+1:])
 			others := ops.Filter(set.Migrations, func(m planner.Migration) bool { return m.Name != step.Name })
-			set.Migrations = append(others, buildReversedMigration(file, plan.getChoices()))
+			set.Migrations = append(others, buildReversedMigration(file, choices))
 		}
 	}
 	return set, stored, nil
+}
+
+// listPlannedReverses is listReverses for an approved plan.
+func (s storedReverses) listPlannedReverses(steps []plannedStep) (all []*reverse.Reverse) {
+	for _, step := range steps {
+		if _, file, isFound := s.find(step.Name); isFound && step.ReverseOf != 0 {
+			all = append(all, file.Reverse)
+		}
+	}
+	return all
 }
 
 func usesStoredReverse(r approval.Request) bool {

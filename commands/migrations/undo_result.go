@@ -165,7 +165,8 @@ func (t Tools) addUndoCheck(
 
 	var object string
 	steps := ops.Map(prepared, func(s apply.PreparedStep) planner.Step { return s.Step })
-	findDifference := reverse.FindRemainingDifference(stored.listReverses(steps))
+	history, reverses := stored.listReverses(steps)
+	findDifference := reverse.FindRemainingDifference(history, reverses)
 	_, err := session.RunReadOnly(ctx, relation.StoreResult(&object, findDifference))
 
 	section := answer.Section{ID: "undo_check", Title: "Schema"}
@@ -177,6 +178,8 @@ func (t Tools) addUndoCheck(
 	case object != "":
 		section.Severity = ops.Warning
 		section.Summary = answer.Textf("The schema differs from that before the migration, in %s.", object)
+	case !slices.ContainsFunc(reverses, func(r *reverse.Reverse) bool { return len(r.ChangedKeys) > 0 }):
+		return
 	default:
 		section.Summary = answer.PlainText("The schema changes are taken back.")
 	}

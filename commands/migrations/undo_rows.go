@@ -3,16 +3,20 @@ package migrations
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
-	"strings"
+	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/savedrows"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/reverse"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/rows/relation"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
@@ -21,16 +25,17 @@ import (
 const replacedEnumText = "It rewrites the tables that use the enum. " +
 	"Prepared statements may then fail until the application reconnects."
 
+var unreturnedRowsSection = answer.Section{ID: "unreturned_rows", Title: "Check by hand"}
+
 // returningValuesSection says which values return, and what happens to later writes. It may be nil.
 func (m migrationPreview) returningValuesSection() *answer.Section {
 	if !slices.ContainsFunc(m.steps, isGenerated) {
 		return nil
 	}
 
-	var lines []string
+	lines := savedrows.DescribeReturned(m.limitToRehearsal(m.undo.since.Rows), savedrows.Forecast)
 	for _, s := range ops.Filter(m.steps, isGenerated) {
 		_, file, _ := m.undo.stored.find(s.Step.Migration.Name)
-		lines = append(lines, ops.Map(file.Reverse.Tables, m.describeSavedChanges)...)
 		if s.Step.File().IsBlank() {
 			lines = append(lines, answer.ShortName(file.Name)+" changed nothing, so only the history changes.")
 		}
@@ -38,13 +43,54 @@ func (m migrationPreview) returningValuesSection() *answer.Section {
 			lines = append(lines, replacedEnumText)
 		}
 	}
-	lines = append(lines, ops.Map(m.undo.since.NewRows, m.describeNewRows)...)
-	if !m.needsBackup() && len(m.undo.since.ListUnreturned()) == 0 {
-		lines = append(lines, "Nothing that was written since is lost.")
+	for _, rows := range m.undo.since.NewRows {
+		if !m.undo.lacksUniqueValues(rows) {
+			lines = append(lines, m.describeNewRows(rows))
+		}
 	}
 
 	section := answer.Section{ID: "returning_values", Title: "Values"}
 	return fillSection(section, answer.TruncateLines(maxShownLosses, answer.NonEmptyLines(lines...), moreInDetails))
+}
+
+// limitToRehearsal lowers the number of updated rows to that of a rehearsal on the rows, which also meets the checks.
+func (m migrationPreview) limitToRehearsal(forecast saved.Outcome) saved.Outcome {
+	if m.Rehearsal.Effects == nil {
+		return forecast
+	}
+
+	forecast.Returned = ops.Map(forecast.Returned, func(count saved.Count) saved.Count {
+		tried, _ := ops.Find(m.Rehearsal.Effects.Counts, func(c lint.RowCounts) bool {
+			return c.Key == count.Table.FormatKey()
+		})
+		if count.Kind == saved.Updated && tried.IsCounted && tried.Changed > 0 {
+			count.Rows = min(count.Rows, tried.Changed)
+		}
+		return count
+	})
+	return forecast
+}
+
+// minStatedSearchTime is the shortest search under a lock that the card states.
+const minStatedSearchTime = 500 * time.Millisecond
+
+// searchTimeParagraph may be nil.
+func (m migrationPreview) searchTimeParagraph() *answer.Section {
+	var total time.Duration
+	var tables []string
+	for _, table := range slices.Sorted(maps.Keys(m.undo.since.SearchTimes)) {
+		if took := m.undo.since.SearchTimes[table]; took >= minStatedSearchTime {
+			total += took
+			tables = append(tables, table.Describe())
+		}
+	}
+	if len(tables) == 0 {
+		return nil
+	}
+
+	const format = "This blocks %s for %s, while dbbot looks for the last writes."
+	return answer.Paragraph(ops.Warning,
+		answer.Textf(format, answer.JoinNames(tables), FormatApproximateDuration(total)))
 }
 
 // listStepsWithoutValues omits the statements that return values, which returningValuesSection describes.
@@ -61,128 +107,127 @@ func (m migrationPreview) listStepsWithoutValues() []apply.PreparedStep {
 	return steps
 }
 
-// describeSavedChanges subtracts the rows that will not return, or gives an upper limit.
-func (m migrationPreview) describeSavedChanges(t reverse.SavedTable) string {
-	table := reverse.DescribeTables([]reverse.SavedTable{t})
-	unreturned := ops.Filter(m.undo.since.ListUnreturned(), func(c reverse.Count) bool { return c.Table == table })
-
-	var sentences []string
-	add := func(rows int64, format string) {
-		limit := ""
-		switch {
-		case len(unreturned) == 1 && !unreturned[0].IsUnknown && rows == t.Updated+t.Deleted+t.Inserted:
-			rows -= unreturned[0].Rows
-		case len(unreturned) > 0:
-			limit = "at most "
-		}
-		if rows > 0 {
-			sentences = append(sentences, fmt.Sprintf(format, limit+answer.FormatGroupedCount(rows, "row"), table))
-		}
-	}
-	add(t.Updated, "It returns the old values to %s of %s.")
-	add(t.Deleted, "It brings back %s of %s.")
-	add(t.Inserted, "It removes %s that the migration added to %s.")
-	return strings.Join(sentences, " ")
-}
-
-func (m migrationPreview) describeNewRows(count reverse.Count) string {
+func (m migrationPreview) describeNewRows(rows reverse.NewRows) string {
 	value := "no value"
-	if _, isChosen := m.undo.choices.Values[count.Label]; isChosen {
+	if _, isChosen := m.undo.choices.Values[rows.Label]; isChosen {
 		value = "the value of set="
-	} else if count.HasDefault {
+	} else if rows.HasDefault {
 		value = "its default"
 	}
-	return fmt.Sprintf("%s gets %s in %s added since.", describeColumn(count), value, formatCountedRows(count))
+	column := savedrows.DescribeColumn(rows.Count)
+	return fmt.Sprintf("%s gets %s in %s added since.", column, value, savedrows.FormatRowCount(rows.Count))
 }
 
-func formatCountedRows(count reverse.Count) string {
-	if count.IsUnknown {
-		return "an unknown number of rows"
-	}
-	return answer.FormatGroupedCount(count.Rows, "row")
+func (u undoPreview) lacksUniqueValues(rows reverse.NewRows) bool {
+	_, isChosen := u.choices.Values[rows.Label]
+	return rows.IsUnique && !isChosen
 }
 
-// describeRows ends a sentence with the keys that a channel may see.
-func describeRows(format string, count reverse.Count) string {
-	sentence := fmt.Sprintf(format, formatCountedRows(count)+" of "+count.Table)
-	if len(count.Keys) == 0 {
-		return sentence + "."
+// namedRowsSection names the rows that people must check after the undo. It may be nil.
+func (m migrationPreview) namedRowsSection() *answer.Section {
+	named := slices.Clone(m.undo.since.Rows.Named)
+	for _, rows := range ops.Filter(m.undo.since.NewRows, m.undo.lacksUniqueValues) {
+		rows.Reason = saved.LacksValue
+		named = append(named, rows.Count)
 	}
-
-	keys := strings.Join(count.Keys, ", ")
-	if more := count.Rows - int64(len(count.Keys)); more > 0 {
-		keys += " and " + answer.GroupThousands(more) + " more"
-	}
-	return sentence + ": " + keys + "."
-}
-
-// unreturnedRowsSection names the rows that the undo will leave as they are. It may be nil.
-func (m migrationPreview) unreturnedRowsSection() *answer.Section {
-	since := m.undo.since
-	var lines []string
-	for _, count := range since.Kept {
-		lines = append(lines, describeRows("Undo leaves %s unchanged, because of later writes", count))
-	}
-	for _, count := range since.Taken {
-		lines = append(lines, describeRows("Undo cannot return %s, because later rows have the unique values", count))
-	}
-	for _, count := range since.Orphans {
-		format := "The reference stays empty in %s, because its target was deleted since"
-		if count.IsDangling {
-			format = "A foreign key may return as NOT VALID, because the parent of %s was deleted since"
-		} else if count.IsDeleted {
-			format = "Undo cannot return %s or rows that depend on them, because the parent was deleted since"
-		}
-		lines = append(lines, describeRows(format, count))
-	}
-	return buildUnreturnedSection(lines, since.ListUnreturned(), m.Target)
-}
-
-func buildUnreturnedSection(lines []string, counts []reverse.Count, target ops.Target) *answer.Section {
-	section := answer.Section{ID: "unreturned_rows", Title: "Check by hand", Severity: ops.Warning}
-	if sql := reverse.JoinValueQueries(counts); sql != "" {
-		section.Buttons = []answer.Button{{Name: "Show values", Call: command.QueryInfo.Call(sql, target.Database)}}
-	}
-	return fillSection(section, answer.TruncateLines(maxShownLosses, answer.NonEmptyLines(lines...), moreInDetails))
-}
-
-// checkUnreturnedRows names the saved rows that the finished steps have not returned. The result may be nil.
-func (t Tools) checkUnreturnedRows(
-	ctx context.Context, request approval.Request, plan MigrationPlan, finishedCount int,
-) *answer.Section {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), outcomeReadTimeout)
-	defer cancel()
-
-	plan.Steps = plan.Steps[:finishedCount]
-	counts, err := t.readUnreturnedRows(ctx, plan)
-	lines := ops.Map(counts, func(c reverse.Count) string { return describeRows("Undo has not returned %s", c) })
-	if err != nil {
-		t.logUndoError("undo: could not read which rows have not returned", request, err)
-		lines = []string{"dbbot could not check whether all rows have returned: " + answer.ErrorText(err)}
-	}
-
-	section := buildUnreturnedSection(lines, counts, request.Target)
-	if section != nil && err == nil {
-		section.Lines = append(section.Lines, answer.PlainText(
-			"Later writes were in the way. The old values stay saved for the rest of the week."))
+	section := savedrows.FillNamedRows(unreturnedRowsSection, named, savedrows.Forecast)
+	if m.undo.hasQueryLogin {
+		offerValues(section, named, m.Target)
 	}
 	return section
 }
 
-func (t Tools) readUnreturnedRows(ctx context.Context, plan MigrationPlan) (counts []reverse.Count, _ error) {
-	_, stored, err := t.addStoredReverses(ctx, plan, planner.MigrationSet{})
-	var reverses []*reverse.Reverse
-	for _, step := range ops.Filter(plan.Steps, func(s plannedStep) bool { return s.ReverseOf != 0 }) {
-		if _, file, isFound := stored.find(step.Name); isFound && len(file.Reverse.Tables) > 0 {
-			reverses = append(reverses, file.Reverse)
-		}
+// offerValues adds a button if a query can show values of these rows.
+func offerValues(section *answer.Section, named []saved.Count, target ops.Target) {
+	if sql := saved.JoinValueQueries(named); sql != "" {
+		section.Buttons = []answer.Button{{Name: "Show values", Call: command.QueryInfo.Call(sql, target.Database)}}
 	}
-	if err != nil || len(reverses) == 0 {
-		return nil, err
+}
+
+// undoRun is a request whose steps may run stored reverses.
+type undoRun struct {
+	reverse.UndoRun
+	request   approval.Request
+	plan      MigrationPlan
+	observers []*reverse.UndoObserver // of each reverse; nil after a crash
+}
+
+func newUndoRun(request approval.Request, plan MigrationPlan, stored storedReverses) undoRun {
+	run := undoRun{request: request, plan: plan}
+	run.UndoRun = reverse.UndoRun{
+		Request:        int64(request.ID),
+		RequestedAt:    request.RequestedAt,
+		Reverses:       stored.listPlannedReverses(plan.Steps),
+		DestroysValues: plan.DestroysValues,
+	}
+	return run
+}
+
+// observeUndo sets the observers of the generated steps. It must precede the backup.
+func (t Tools) observeUndo(ctx context.Context, run *undoRun, steps []apply.PreparedStep) error {
+	if len(run.Reverses) == 0 {
+		return nil
+	}
+	session := t.Migrator.NewSession(run.plan.Alias)
+	defer session.Close()
+	if _, err := session.RunReadOnly(ctx, relation.StoreResult(&run.observers, run.PrepareObservers)); err != nil {
+		return err
 	}
 
-	session := t.Migrator.NewSession(plan.Alias)
+	next := 0
+	for i, step := range steps {
+		if isGenerated(step) {
+			run.observers[next].WatchScript(step.Script)
+			steps[i].Observer = run.observers[next]
+			next++
+		}
+	}
+	return nil
+}
+
+// listRowResults says which rows the finished steps have returned, and names the others. Each section may be nil.
+func (t Tools) listRowResults(ctx context.Context, run undoRun, finishedSteps int) []*answer.Section {
+	finished := len(ops.Filter(run.plan.Steps[:finishedSteps], func(s plannedStep) bool { return s.ReverseOf != 0 }))
+	if finished == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), outcomeReadTimeout)
+	defer cancel()
+	session := t.Migrator.NewSession(run.plan.Alias)
 	defer session.Close()
-	_, err = session.RunReadOnly(ctx, relation.StoreResult(&counts, reverse.ReadUnreturnedRows(reverses)))
-	return counts, err
+
+	var outcome saved.Outcome
+	read := run.ReadOutcome(min(finished, len(run.Reverses)), run.observers)
+	if _, err := session.RunReadOnly(ctx, relation.StoreResult(&outcome, read)); err != nil {
+		return []*answer.Section{t.explainUnreadOutcome(run.request, err)}
+	}
+
+	named := savedrows.FillNamedRows(unreturnedRowsSection, outcome.Named, savedrows.Result)
+	if t.Databases[run.plan.Alias].HasQueryLogin {
+		offerValues(named, outcome.Named, run.request.Target)
+	}
+	if len(outcome.ListStaying()) > 0 {
+		named.Lines = append(named.Lines, answer.PlainText("The old values stay saved for the rest of the week."))
+	}
+	returned := answer.NonEmptyLines(savedrows.DescribeReturned(outcome, savedrows.Result)...)
+	return []*answer.Section{named, fillSection(answer.Section{ID: "returned_values", Title: "Values"}, returned)}
+}
+
+// listOrphanedRowResults is listRowResults after a crash.
+func (t Tools) listOrphanedRowResults(
+	ctx context.Context, request approval.Request, plan MigrationPlan, finishedSteps int,
+) []*answer.Section {
+	_, stored, err := t.addStoredReverses(ctx, plan, planner.MigrationSet{})
+	if err != nil {
+		return []*answer.Section{t.explainUnreadOutcome(request, err)}
+	}
+	return t.listRowResults(ctx, newUndoRun(request, plan, stored), finishedSteps)
+}
+
+func (t Tools) explainUnreadOutcome(request approval.Request, err error) *answer.Section {
+	t.logUndoError("undo: could not read which rows have not returned", request, err)
+	section := unreturnedRowsSection
+	section.Severity = ops.Warning
+	section.Summary = answer.Textf("dbbot could not check whether all rows have returned: %s", answer.ErrorText(err))
+	return &section
 }

@@ -16,15 +16,16 @@ import (
 	"github.com/dbbot/dbbot/ops/pg/sqltree"
 )
 
-// chooseValues asks for a value if a required column returns to rows that are newer than the migration.
+// chooseValues asks for a value if a required column returns to rows that are newer than the migration. No
+// constant fits a unique column.
 func chooseValues(since reverse.LaterWrites, wanted wantedSteps) (choices reverse.Choices, _ error) {
-	choices.AppliesDeletions = len(since.Orphans) > 0
+	choices.AppliesDeletions = since.Rows.MayLackParents()
 	typed, err := parseAssignments(wanted.assignments)
 	if err != nil {
 		return choices, err
 	}
 
-	var missing []reverse.Count
+	var missing []reverse.NewRows
 	for _, count := range since.NewRows {
 		value, isTyped := findTypedValue(typed, count.Label)
 		switch {
@@ -32,7 +33,7 @@ func chooseValues(since reverse.LaterWrites, wanted wantedSteps) (choices revers
 			choices.Values = map[string]string{count.Label: value}
 		case isTyped:
 			choices.Values[count.Label] = value
-		case count.IsRequired && !count.HasDefault && !count.IsUnknown:
+		case count.IsRequired && !count.HasDefault && !count.IsUnique && !count.IsUnknown:
 			missing = append(missing, count)
 		}
 	}
@@ -60,12 +61,12 @@ func findTypedValue(typed map[string]string, label string) (_ string, isTyped bo
 	return "", false
 }
 
-func newMissingValuesError(missing []reverse.Count, wanted wantedSteps) error {
+func newMissingValuesError(missing []reverse.NewRows, wanted wantedSteps) error {
 	var sentences []string
 	assignments := answer.NonEmptyLines(wanted.assignments)
 	for _, count := range missing {
 		sentences = append(sentences, fmt.Sprintf("%s of %s is required, and has no value in %s written since.",
-			count.Column, count.Table, answer.FormatGroupedCount(count.Rows, "row")))
+			count.Column, count.Table.Describe(), answer.FormatGroupedCount(count.Rows, "row")))
 		assignments = append(assignments, answer.PlainText(count.Label+" = '"+valuePlaceholder+"'"))
 	}
 

@@ -59,7 +59,7 @@ func (m migrationPreview) planView() answer.View {
 	view.AddSections(m.changedFilesSection(), m.appliedCopiesSection(), m.repeatedFileSection())
 	view.AddSections(m.rehearsalFailureSection(), m.dataLossSection(), m.branchConflictSection(), m.riskSection())
 	view.AddSections(m.renameSection(), m.liveCodeSection(), m.rollbackFirstSection(), m.returningValuesSection())
-	view.AddWithSeverity(m.unreturnedRowsSection())
+	view.AddWithSeverity(m.namedRowsSection())
 	view.AddSections(
 		m.effectSection(access.LostPrivileges, answer.Section{ID: "lost_privileges", Title: "Lost privileges"}),
 		m.effectSection(access.ChangedPolicy, answer.Section{ID: "changed_policies", Title: "Changed policy"}),

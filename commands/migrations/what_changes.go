@@ -30,8 +30,8 @@ const (
 	uncomparedDefinitionsText = "dbbot could not compare the old and the new definitions."
 )
 
-// addChangesAndSQL adds what changes, and then the SQL. If the message has no room for that, it lists its changes.
-// Approvers then get the SQL before they can approve: see requests.PlanIfTruncatedOnCard.
+// addChangesAndSQL adds what changes, and then the SQL. If the message has no room for that, or if dbbot has generated
+// it, it lists its changes. Approvers then get the SQL before they can approve: see requests.PlanIfTruncatedOnCard.
 func (m migrationPreview) addChangesAndSQL(short *answer.View, r reader) {
 	sql := answer.Code{Text: m.joinRedactedSQL()}
 	facts := []answer.Text{m.nameChangedDefinitions()}
@@ -43,7 +43,7 @@ func (m migrationPreview) addChangesAndSQL(short *answer.View, r reader) {
 	}
 
 	short.AddParagraph(ops.NoSeverity, facts...)
-	if !codeFitsMessage(difference, sql) {
+	if !codeFitsMessage(difference, sql) || slices.ContainsFunc(m.steps, isGenerated) {
 		short.AddParagraph(ops.NoSeverity, m.listChanges(sql.Text)...)
 		short.AddCode(difference.Title, difference.Text)
 		if r.AtTerminal {
@@ -101,11 +101,16 @@ func (m migrationPreview) listChanges(sql string) []answer.Text {
 	size := answer.FormatGroupedCount(int64(strings.Count(sql, "\n")+1), "line") + " of SQL"
 	net := summarizeSteps(m.listStepsWithoutValues()).OmitKeptColumns(m.Rehearsal.KeptColumns)
 	changes := net.ListChanges(maxListedKinds)
-	if len(changes) == 0 {
+	lines := []answer.Text{{answer.StrongSpan("In " + size + ":")}}
+	switch {
+	case areAllGenerated(m.steps) && len(changes) == 0:
+		return nil
+	case areAllGenerated(m.steps):
+		lines = []answer.Text{{answer.StrongSpan("Schema:")}}
+	case len(changes) == 0:
 		return answer.NonEmptyLines("The plan has " + size + ".")
 	}
 
-	lines := []answer.Text{{answer.StrongSpan("In " + size + ":")}}
 	for _, change := range changes {
 		lines = append(lines, answer.PlainText("• "+change))
 	}

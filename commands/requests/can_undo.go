@@ -42,8 +42,13 @@ func BlamedUndoButtons(r approval.Request) []answer.Button {
 	return []answer.Button{{Name: undo.Name, Call: undo.Call, Confirm: confirm}}
 }
 
-// DescribeUndoneFiles is for the card of the request that has applied them.
+// DescribeUndoneFiles is for the card of the request that has applied them, or that has changed rows.
 func DescribeUndoneFiles(undo approval.Request, undone ops.UndoneFiles) answer.Text {
+	if len(undone.Names) == 0 {
+		const format = "%v undid this on %v with request %s."
+		return answer.Textf(format, command.RequesterText(undo), DescribeTarget(undo.Target), undo.ID)
+	}
+
 	format := "%v undid %v on %v with request %s."
 	if undone.OnlyValues {
 		format = "%v returned the values from before %v on %v with request %s. The history is unchanged."
@@ -52,7 +57,13 @@ func DescribeUndoneFiles(undo approval.Request, undone ops.UndoneFiles) answer.T
 	return answer.Textf(format, command.RequesterText(undo), names, DescribeTarget(undo.Target), undo.ID)
 }
 
-func hasUndoButton(p answer.Part) bool {
-	isUndo := func(b answer.Button) bool { return b.Call.Path == command.MigrateDownInfo.Path }
-	return p.Section != nil && slices.ContainsFunc(p.Section.Buttons, isUndo)
+// UndoOfferID is the id of the paragraph that says until when a request can be undone.
+const UndoOfferID = "undo"
+
+func isUndoOffer(p answer.Part) bool {
+	return p.Section != nil && (p.Section.ID == UndoOfferID || slices.ContainsFunc(p.Section.Buttons, isUndoButton))
+}
+
+func isUndoButton(b answer.Button) bool {
+	return b.Call.Path == command.MigrateDownInfo.Path || b.Call.Path == command.UndoInfo.Path
 }

@@ -43,6 +43,9 @@ func CardView(r approval.Request, facts CardFacts) answer.View {
 
 	card.NotificationTitle = views.formatNotificationTitle()
 	card.Buttons = ops.Filter(views.shortForm().Buttons, func(b answer.Button) bool { return !b.Call.IsZero() })
+	if facts.IsUndone {
+		card.Buttons = slices.DeleteFunc(card.Buttons, isUndoButton)
+	}
 	return card
 }
 
@@ -302,7 +305,7 @@ func (s storedViews) buildEndedCard(facts CardFacts) answer.View {
 	if facts.IsUndone { // the outcome no longer holds
 		card = answer.NewShort(ops.NoSeverity, "↩️ Undone: "+s.shortPlan().Title)
 		card.Lead = answer.JoinTexts(" ", facts.Undos...)
-		outcome.Parts = slices.DeleteFunc(outcome.Parts, hasUndoButton)
+		outcome.Parts = slices.DeleteFunc(outcome.Parts, isUndoOffer)
 	} else {
 		card.AddParagraph(ops.NoSeverity, facts.Undos...)
 	}

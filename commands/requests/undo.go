@@ -24,8 +24,9 @@ func UndoSections(ctx context.Context, reader RequestReader, targets []ops.Targe
 	}
 	list, _ := reader.ListRequests(ctx, approval.Filter{
 		States:    []approval.State{approval.Succeeded},
-		Databases: parse.DatabaseNames(targets), Since: time.Now().Add(-saved.UndoTTL),
-		Limit: command.MaxSearchedRequests,
+		Databases: parse.DatabaseNames(targets),
+		Since:     time.Now().Add(-saved.UndoTTL),
+		Limit:     command.MaxSearchedRequests,
 	})
 	for _, r := range list {
 		buttons := undoButtons(r, list)

@@ -96,7 +96,7 @@ func (t Tools) runStatementOrRestoreRows(
 			otherBackups.Previous = backups.ListOlderBackups(ctx, t.BackupReader, plan.Alias, source.backup.ID)
 		}
 	case plan.UndoTable.Request != 0:
-		step.RunInstead = fromcopy.UndoChanges(undoTable, plan.UndoTable, plan.IncludeChanged, maxRows, &result)
+		step.RunInstead = plan.toUndo().Run(undoTable, maxRows, &result)
 	case plan.Series != 0:
 		series, approved, err := t.findOpenSeries(ctx, plan.Series, request.Target)
 		if err != nil {

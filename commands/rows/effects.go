@@ -131,14 +131,18 @@ func describeTriggerTables(effect relation.TriggerEffect) answer.Text {
 func addWriteEffects(view *answer.View, write fromcopy.WritePreview) {
 	related := describeReferencingRows(write.ReferencingTables)
 	view.AddResults(newSentenceSection("related_rows", "Related rows", ops.Warning, related))
-	view.AddResults(triggerSection(write.RunningTriggers, write.TriggerEffect))
+	addTriggerEffects(view, write.Triggers)
+}
 
-	if len(write.RunningTriggers) > 0 {
+func addTriggerEffects(view *answer.View, triggers relation.TriggerPlan) {
+	view.AddResults(triggerSection(triggers.Running, triggers.Effect))
+
+	if len(triggers.Running) > 0 {
 		const text = "dbbot's role does not own every table, so these triggers run: %v."
-		*view = view.WithNotes(answer.Textf(text, answer.LiteralNames(write.RunningTriggers)))
+		*view = view.WithNotes(answer.Textf(text, answer.LiteralNames(triggers.Running)))
 	}
-	if len(write.DisabledTriggers) > 0 {
-		names := answer.LiteralNames(write.DisabledTriggers)
+	if len(triggers.Disabled) > 0 {
+		names := answer.LiteralNames(triggers.Disabled)
 		view.AddSection(answer.Section{ID: "skipped_triggers", Title: "Triggers that will not run", Summary: names})
 		view.Short.Notes = append(view.Short.Notes, answer.Textf("Triggers that will not run: %v. Writes to their tables wait meanwhile.", names))
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/pg/toolhistory"
-	"github.com/dbbot/dbbot/ops/rows/fromcopy"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 )
 
 // MigrationReader compares the migration history of a database with its folder.
@@ -20,7 +20,7 @@ type MigrationReader interface {
 
 // laterMigrations are the migrations that have run, or were undone, since the time of a copy.
 type laterMigrations struct {
-	files      []fromcopy.LaterFile // of the configured tool
+	files      []relation.LaterFile // of the configured tool
 	others     []toolhistory.Change // of the tools whose files dbbot does not read
 	unread     []string             // the tools whose histories were not compared
 	hasHistory bool
@@ -48,7 +48,7 @@ func (t Tools) readLaterMigrations(ctx context.Context, database string, source 
 // listLaterFiles returns the files that have run since the time of a copy. With an error, some may be missing.
 func (t Tools) listLaterFiles(
 	ctx context.Context, database string, source copySource,
-) (files []fromcopy.LaterFile, _ error) {
+) (files []relation.LaterFile, _ error) {
 	steps, err := t.listLaterSteps(ctx, database, source)
 	for _, step := range steps {
 		file, name := step.File(), step.Migration.Name
@@ -58,7 +58,7 @@ func (t Tools) listLaterFiles(
 		if step.Down {
 			name = file.Path
 		}
-		files = append(files, fromcopy.LaterFile{Name: name, Script: file.Parse()})
+		files = append(files, relation.LaterFile{Name: name, Script: file.Parse()})
 	}
 	return files, err
 }
@@ -79,7 +79,7 @@ func (t Tools) listLaterSteps(ctx context.Context, database string, source copyS
 const unknownMigrationsText = "Migrations since the copy were not checked, because dbbot finds no migration history."
 
 // describeMissedMigrations has a sentence for each migration that ran without the restored rows.
-func (r restoreCard) describeMissedMigrations(files []fromcopy.MissedFile) []answer.Text {
+func (r restoreCard) describeMissedMigrations(files []relation.MissedFile) []answer.Text {
 	return append(ops.Map(files, describeMissedFile), describeOtherMigrations(r.later.others)...)
 }
 
@@ -87,7 +87,7 @@ func (r restoreCard) describeMissedMigrations(files []fromcopy.MissedFile) []ans
 // Assignments answer it only if they cover each column that a file has written.
 func (r restoreCard) checkValuesAreChosen() error {
 	var assignments []string
-	files := ops.Filter(r.MissedFiles, func(file fromcopy.MissedFile) bool { return file.NeedsValues })
+	files := ops.Filter(r.MissedFiles, func(file relation.MissedFile) bool { return file.NeedsValues })
 	for _, file := range files {
 		for _, open := range file.Unassigned {
 			assignment := formatAssignment(open.Table, open.Column, "<SQL>")
@@ -156,7 +156,7 @@ func describeOtherMigrations(changes []toolhistory.Change) (lines []answer.Text)
 	return lines
 }
 
-func describeMissedFile(file fromcopy.MissedFile) answer.Text {
+func describeMissedFile(file relation.MissedFile) answer.Text {
 	var effects []answer.Text
 	if len(file.Written) > 0 {
 		effects = append(effects, answer.Textf("wrote to %v", joinTableNames(file.Written)))

@@ -56,6 +56,9 @@ func (r rowChangePlan) outcomeView(request approval.Request, result *saved.Chang
 	if result != nil {
 		view.AddResults(skippedRowsSection(result.Skipped))
 	}
+	if r.UndoTable.Request != 0 {
+		r.addUndoResults(&view, result)
+	}
 	view.AddResults(r.restoredDoublesSection(result), r.missedFilesSection(), r.omittedValuesSection())
 	view.AddResults(r.ErasureSections()...)
 	if result == nil {
@@ -87,7 +90,7 @@ func (r rowChangePlan) countRowBalance(statements []script.Statement, result sav
 	}
 
 	relatedRows := result.Rows - relation.SumChangedRows(result.Tables) - relation.SumChangedRows(result.Cascaded)
-	balance.MaybeDeleted = relatedRows + result.RemovedRows
+	balance.MaybeDeleted = relatedRows + result.Outcome.CountRemovedRows()
 	for _, change := range result.TriggerChanges {
 		balance.MaybeDeleted += change.Rows
 	}
@@ -120,9 +123,11 @@ func describeRestoredRows(view *answer.View, result *saved.ChangeResult, columns
 	if len(columns) > 0 {
 		view.Short.Title = "Restored " + answer.JoinFewNames(columns) + " in " + rows
 	}
+	removed := result.Outcome.CountRemovedRows()
 	switch {
-	case result.RemovedRows > 0 && result.RemovedRows == relation.SumChangedRows(result.Tables):
-		view.Short.Title = "Removed " + answer.FormatGroupedCount(result.RemovedRows, "row") + " from " + formatTablesInTitle(namesOfTables(result.Tables))
+	case removed > 0 && removed == relation.SumChangedRows(result.Tables):
+		view.Short.Title = "Removed " + answer.FormatGroupedCount(removed, "row") + " from " +
+			formatTablesInTitle(namesOfTables(result.Tables))
 	case len(result.Tables) > 0:
 		view.Short.Title += " of " + formatTablesInTitle(namesOfTables(result.Tables))
 	}
@@ -198,7 +203,9 @@ func keptRowsSection(r approval.Request) answer.Section {
 
 func offerUndo(outcome *answer.View, r approval.Request, button answer.Button) {
 	outcome.Result.CanUndoRows = true
-	outcome.Short.AddParagraph(ops.NoSeverity, answer.Textf("You can undo this until %v.", undoDeadlineSpan(r)))
+	offer := outcome.Short.AddParagraph(ops.NoSeverity,
+		answer.Textf("You can undo this until %v.", undoDeadlineSpan(r)))
+	offer.ID = requests.UndoOfferID
 	outcome.Short.Buttons = append(outcome.Short.Buttons, button)
 }
 

@@ -51,7 +51,8 @@ type rowChangePlan struct {
 	// IncludeChanged also restores rows that somebody has changed since. It applies to a copy too.
 	IncludeChanged bool `json:"all,omitempty"`
 
-	OmittedColumns []fromcopy.OmittedColumn `json:"omitted,omitempty"` // dropped since the earlier request
+	OmittedColumns []saved.OmittedColumn `json:"omitted,omitempty"` // dropped since the earlier request
+	UnfitTables    []string              `json:"unfit,omitempty"`   // see unfitTablesSection
 
 	CopyName  string   `json:"copy,omitempty"`
 	Table     string   `json:"table,omitempty"`   // empty for all tables

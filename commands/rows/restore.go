@@ -90,8 +90,9 @@ func (t Tools) previewRowRestore(
 	plan.Deletions = source.listReturningDeletions(preview.Tables)
 	plan.Updates = source.listReturningUpdates(preview.Tables)
 	plan.MovedColumns = listMovedColumns(preview.Differences)
-	plan.MissedFiles = ops.Map(preview.MissedFiles, func(file fromcopy.MissedFile) string { return file.Name })
-	plan.RowCount, plan.Triggers = preview.TotalRows(), preview.TriggerEffect
+	plan.MissedFiles = ops.Map(preview.MissedFiles, func(file relation.MissedFile) string { return file.Name })
+	plan.RowCount = preview.TotalRows()
+	plan.Triggers = preview.Triggers.Effect
 	plan.IsUpperLimit = preview.Estimate != nil
 	plan.RecreatedRows = countRecreatedRows(preview.Differences)
 	plan.RelatedTables = namesOfReferencingTables(preview.ReferencingTables)

@@ -7,7 +7,6 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/pg/toolhistory"
-	"github.com/dbbot/dbbot/ops/rows/fromcopy"
 	"github.com/dbbot/dbbot/ops/rows/relation"
 )
 
@@ -28,11 +27,11 @@ func TestRestoreOfNarrowedColumnSaysToWidenIt(t *testing.T) {
 }
 
 func TestRestoreAsksForValuesOnlyIfAMigrationMayHaveChangedThem(t *testing.T) {
-	purge := fromcopy.MissedFile{Name: "2_purge", Written: []string{"public.orders"}}
-	cents := fromcopy.MissedFile{Name: "3_cents", Written: []string{"public.orders"}, NeedsValues: true}
+	purge := relation.MissedFile{Name: "2_purge", Written: []string{"public.orders"}}
+	cents := relation.MissedFile{Name: "3_cents", Written: []string{"public.orders"}, NeedsValues: true}
 
 	card := restoreCard{plan: rowChangePlan{Alias: "shop", CopyName: "shop_1"}}
-	card.MissedFiles = []fromcopy.MissedFile{purge}
+	card.MissedFiles = []relation.MissedFile{purge}
 	if err := card.checkValuesAreChosen(); err != nil {
 		t.Errorf("after a deletion: got %v, want no question", err)
 	}
@@ -42,12 +41,12 @@ func TestRestoreAsksForValuesOnlyIfAMigrationMayHaveChangedThem(t *testing.T) {
 		t.Errorf("got %q, want the name of the file and no choice", got)
 	}
 
-	card.MissedFiles = []fromcopy.MissedFile{purge, cents}
+	card.MissedFiles = []relation.MissedFile{purge, cents}
 	if card.checkValuesAreChosen() == nil {
 		t.Error("after an update: got no question")
 	}
 
-	card.MissedFiles = []fromcopy.MissedFile{purge}
+	card.MissedFiles = []relation.MissedFile{purge}
 	added := toolhistory.Entries{Count: 1, Names: []string{"4_unread"}}
 	card.later.others = []toolhistory.Change{{Tool: "Knex", Added: added}}
 	if card.checkValuesAreChosen() == nil {

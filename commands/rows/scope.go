@@ -27,10 +27,10 @@ func newRowScope(tables []string, triggers relation.TriggerEffect) ops.ChangeSco
 	}
 }
 
-// newWriteScope is for an undo or a restore.
+// newWriteScope is for a restore.
 func newWriteScope(write fromcopy.WritePreview) ops.ChangeScope {
 	tables := slices.Concat(namesOfTables(write.Tables), namesOfReferencingTables(write.ReferencingTables))
-	return newRowScope(tables, write.TriggerEffect)
+	return newRowScope(tables, write.Triggers.Effect)
 }
 
 func (s statementCard) findScope() ops.ChangeScope {

@@ -1,6 +1,7 @@
 package rows
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,8 +9,9 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
+	"github.com/dbbot/dbbot/commands/savedrows"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/rows/fromcopy"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/rows/relation"
 	"github.com/dbbot/dbbot/ops/rows/saved"
 	"github.com/dbbot/dbbot/ops/rules/approval"
@@ -19,8 +21,14 @@ import (
 func UndoRowChangeCommand(t Tools) command.Command {
 	change := newRowChange(t, command.UndoInfo, func(v command.Values) (rowChangePlan, ops.Target, error) {
 		request, _ := v.Number("request")
-		target, undoTable := v.Databases()[0], saved.UndoTable{Request: int64(request)}
-		return rowChangePlan{Alias: target.Database, UndoTable: undoTable, IncludeChanged: v.Word(command.IncludeChangedFlag) != ""}, target, nil
+		target := v.Databases()[0]
+		undoTable := saved.UndoTable{Request: int64(request)}
+		return rowChangePlan{
+			Alias:          target.Database,
+			UndoTable:      undoTable,
+			IncludeChanged: v.Word(command.IncludeChangedFlag) != "",
+			KeepsValues:    v.Word(command.RestoreAsIsFlag) != "",
+		}, target, nil
 	}, t.planUndo)
 	change.Redirect = t.redirectToMigrateDown
 	return command.ChangeCommand(change)
@@ -65,101 +73,74 @@ func (t Tools) planUndo(ctx context.Context, plan rowChangePlan) (planned comman
 	}
 
 	plan.UndoTable.RequestedAt = request.RequestedAt.UTC()
-	var preview fromcopy.UndoPreview
-	server, err := t.Statements.RunReadOnly(ctx, plan.Alias,
-		relation.StoreResult(&preview, fromcopy.PreviewUndo(plan.UndoTable, plan.IncludeChanged)))
+	card := undoCard{plan: plan, earlier: request}
+	undo := plan.toUndo()
+	undo.LaterFiles, card.laterFilesErr = t.listFilesSince(ctx, request)
+	server, err := t.Statements.RunReadOnly(ctx, plan.Alias, relation.StoreResult(&card.UndoPreview, undo.Preview))
 	if err != nil {
 		return planned, err
 	}
 
-	plan.RowCount, plan.Triggers = preview.TotalRows(), preview.TriggerEffect
-	plan.RelatedTables = namesOfReferencingTables(preview.ReferencingTables)
-	plan.OmittedColumns = listOmittedColumns(preview)
-	if plan.RowCount == 0 {
-		return planned, nothingToUndoError(request, preview)
+	card.plan.RowCount = saved.SumRows(card.Forecast.Returned)
+	card.plan.Triggers = card.Triggers.Effect
+	card.plan.OmittedColumns = listOmittedColumns(card.UndoPreview)
+	card.plan.MissedFiles = ops.Map(card.MissedFiles, func(file relation.MissedFile) string { return file.Name })
+	card.plan.UnfitTables = card.listUnfitTables()
+	if card.plan.RowCount == 0 {
+		return planned, card.explainNothingToUndo()
 	}
-	planned = plan.toPlannedChange(server, plan.undoView(request, preview))
-	planned.View.Scope = newWriteScope(preview.WritePreview)
+	if err := card.checkOldValuesAreChosen(); err != nil {
+		return planned, err
+	}
+
+	planned = card.plan.toPlannedChange(server, card.buildView())
+	planned.View.Scope = newRowScope(namesOfTables(card.Forecast.ListReturnedTables()), card.Triggers.Effect)
 	return planned, nil
 }
 
-func nothingToUndoError(request approval.Request, preview fromcopy.UndoPreview) error {
-	switch {
-	case len(preview.Skipped) > 0:
-		return nothingRestorableError(preview.Skipped)
-	case len(preview.ChangedSince) == 0 && len(listOmittedColumns(preview)) > 0:
-		return onlyDroppedColumnsError(listOmittedColumns(preview))
-	case len(preview.ChangedSince) == 0 && len(preview.DeletedSince) > 0:
-		return &ops.Error{
-			Message: describeDeletedSince(preview.DeletedSince).String() + " There is nothing else to undo.",
-			Hint:    "To get deleted rows back, use /db restore.",
-		}
-	case len(preview.ChangedSince) == 0:
-		return &ops.Error{Message: "The rows are already as before " + request.ID.String() + ".", Hint: "There is nothing to restore."}
+func (r rowChangePlan) toUndo() saved.Undo {
+	return saved.Undo{Of: r.UndoTable, OverwritesEdits: r.IncludeChanged}
+}
+
+// listFilesSince returns the migrations that have run since a request, or were undone. With an error, some are missing.
+func (t Tools) listFilesSince(ctx context.Context, request approval.Request) ([]relation.LaterFile, error) {
+	if !t.Databases[request.Target.Database].HasMigrations() {
+		return nil, nil
+	}
+	live, err := t.Migrations.ReadDatabaseMigrations(ctx, request.Target)
+	if err != nil {
+		return nil, err
 	}
 
-	call := requests.UndoButton(request, requests.UndoButtonID).Call
-	call.Args[command.IncludeChangedFlag] = command.IncludeChangedFlag
-	return &ops.Error{
-		Message:     "Others have changed " + describeChangedValues(preview.LaterChanges).String() + " since. There is nothing else to undo.",
-		Hint:        "/db " + command.FormatCall(call) + " overwrites these later changes.",
-		Suggestions: []ops.Suggestion{{Name: "Undo anyway", Call: call}},
+	later, err := live.Status.ListChangedAfter(cmp.Or(request.StartedAt, request.RequestedAt))
+	return ops.Map(later, func(m planner.Migration) relation.LaterFile {
+		return relation.LaterFile{Name: m.Name, Script: m.Up.Parse()}
+	}), err
+}
+
+// addUndoResults is for the outcome of an undo. result is nil if the process that ran it has died.
+func (r rowChangePlan) addUndoResults(view *answer.View, result *saved.ChangeResult) {
+	earlier := r.UndoTable.Request
+	if result == nil {
+		const text = "dbbot was interrupted, and cannot name the rows that have not returned. " +
+			"/db undo %d %s names them."
+		view.AddResults(answer.Paragraph(ops.Warning, answer.Textf(text, earlier, command.QuoteArg(r.Alias))))
+	} else {
+		view.AddResults(savedrows.FillNamedRows(changedSinceSection, result.Outcome.Named, savedrows.Result))
+	}
+	view.AddResults(unfitTablesSection(r.UnfitTables), triggerSection(nil, r.Triggers))
+
+	if result != nil && result.Rows > 0 {
+		view.Undone = []ops.UndoneFiles{{Request: earlier, IsComplete: true}}
 	}
 }
 
-func (r rowChangePlan) undoView(request approval.Request, preview fromcopy.UndoPreview) answer.View {
-	rows, tables := relation.SumChangedRows(preview.Tables), namesOfTables(preview.Tables)
-	count, returns := answer.FormatGroupedCount(rows, "row"), ops.Plural(int(rows), "returns", "return")
-	call := ops.Printable(command.FormatRequestLine(request), maxSQLRunes)
-	view := answer.View{
-		Title: "Restore the rows of " + request.ID.String(), Severity: ops.OK,
-		Lead:  answer.Textf("%s of %s %s to the state from before “%s”.", count, answer.ShortName(answer.JoinNames(tables)), returns, call),
-		Notes: answer.NonEmptyLines("The current rows are kept for a week."),
+// unfitTablesSection is nil without tables.
+func unfitTablesSection(tables []string) *answer.Section {
+	if len(tables) == 0 {
+		return nil
 	}
-
-	change := "restore " + count + " of "
-	if preview.RemovedRows == rows {
-		change = "remove " + count + " from "
-	}
-	view.Short = answer.NewShort(ops.OK, "Undo "+request.ID.String()+": "+change+formatTablesInTitle(tables))
-
-	view.AddResults(skippedRowsSection(preview.Skipped), changedColumnsSection(preview.ColumnChanges))
-	view.AddResults(r.changedSinceSection(preview.LaterChanges), unsavedTriggersSection(request))
-	addWriteEffects(&view, preview.WritePreview)
-
-	effect := answer.Textf("This reverts what %v has changed in %v.", answer.LiteralSpan(call), joinRowCounts(preview.Tables))
-	if 0 < preview.RemovedRows && preview.RemovedRows < rows {
-		effect = answer.Textf("%v That removes %s.", effect, answer.FormatGroupedCount(preview.RemovedRows, "new row"))
-	}
-	view.Short.AddParagraph(ops.NoSeverity, effect)
-	view.Short.Notes = append(view.Short.Notes, answer.PlainText("This can be undone too."))
-	return view
-}
-
-// changedSinceSection is nil if nobody has changed the values of the request since.
-func (r rowChangePlan) changedSinceSection(later fromcopy.LaterChanges) *answer.Section {
-	var lines []answer.Text
-	switch {
-	case len(later.ChangedSince) == 0:
-	case r.IncludeChanged:
-		lines = append(lines, answer.Textf("This overwrites later changes to %v.", describeChangedValues(later)))
-	default:
-		lines = append(lines, answer.Textf("Others have changed %v since. Undo keeps their changes.", describeChangedValues(later)))
-	}
-	if len(later.DeletedSince) > 0 {
-		lines = append(lines, describeDeletedSince(later.DeletedSince))
-	}
-	return newSentenceSection("changed_since", "Changed since", ops.Warning, lines)
-}
-
-// describeChangedValues returns "2 rows of users (plan and credits)".
-func describeChangedValues(later fromcopy.LaterChanges) answer.Text {
-	if len(later.ChangedColumns) == 0 {
-		return joinRowCounts(later.ChangedSince)
-	}
-	return answer.Textf("%v (%v)", joinRowCounts(later.ChangedSince), joinLiteralNames(later.ChangedColumns))
-}
-
-func describeDeletedSince(tables []relation.ChangedTable) answer.Text {
-	return answer.Textf("Others have deleted %v since, which Undo does not bring back.", joinRowCounts(tables))
+	const text = "Undo runs no triggers, so what they keep in %v no longer fits these rows. dbbot has not saved it."
+	return newSentenceSection("unfit_tables", "Triggers", ops.Warning,
+		[]answer.Text{answer.Textf(text, joinTableNames(tables))})
 }

@@ -6,13 +6,13 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/rows/fromcopy"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 )
 
 // This file says what an undo does about columns that were dropped, renamed or added since the earlier request. It
 // names and counts values, but shows none, because not everybody who reads a card may query rows.
 
-func listOmittedColumns(preview fromcopy.UndoPreview) (omitted []fromcopy.OmittedColumn) {
+func listOmittedColumns(preview saved.UndoPreview) (omitted []saved.OmittedColumn) {
 	for _, changes := range preview.ColumnChanges {
 		omitted = append(omitted, changes.Omitted...)
 	}
@@ -21,17 +21,17 @@ func listOmittedColumns(preview fromcopy.UndoPreview) (omitted []fromcopy.Omitte
 
 // omitsMoreValues reports whether a newer plan omits a column or values that the approved one has not named.
 func omitsMoreValues(was, is rowChangePlan) bool {
-	return slices.ContainsFunc(is.OmittedColumns, func(now fromcopy.OmittedColumn) bool {
-		return !slices.ContainsFunc(was.OmittedColumns, func(approved fromcopy.OmittedColumn) bool {
+	return slices.ContainsFunc(is.OmittedColumns, func(now saved.OmittedColumn) bool {
+		return !slices.ContainsFunc(was.OmittedColumns, func(approved saved.OmittedColumn) bool {
 			return approved.Table == now.Table && approved.Name == now.Name && approved.Values >= now.Values
 		})
 	})
 }
 
-func hasValues(column fromcopy.OmittedColumn) bool { return column.Values > 0 }
+func hasValues(column saved.OmittedColumn) bool { return column.Values > 0 }
 
 // changedColumnsSection is nil if the tables still have the columns of the saved rows.
-func changedColumnsSection(tables []fromcopy.ColumnChanges) *answer.Section {
+func changedColumnsSection(tables []saved.ColumnChanges) *answer.Section {
 	var lines []answer.Text
 	severity := ops.NoSeverity
 	for _, changes := range tables {
@@ -56,7 +56,7 @@ func changedColumnsSection(tables []fromcopy.ColumnChanges) *answer.Section {
 	return newSentenceSection("changed_columns", "Changed columns", severity, lines)
 }
 
-func describeOmittedColumn(column fromcopy.OmittedColumn) answer.Text {
+func describeOmittedColumn(column saved.OmittedColumn) answer.Text {
 	dropped := answer.Textf("%v of %v was dropped", answer.LiteralName(column.Name), tableNameSpan(column.Table))
 	if !hasValues(column) {
 		return answer.Textf("%v. These rows had no value in it.", dropped)
@@ -66,7 +66,7 @@ func describeOmittedColumn(column fromcopy.OmittedColumn) answer.Text {
 
 // omittedValuesSection is for the result of an undo. It is nil if all values have returned.
 func (r rowChangePlan) omittedValuesSection() *answer.Section {
-	lines := ops.Map(ops.Filter(r.OmittedColumns, hasValues), func(column fromcopy.OmittedColumn) answer.Text {
+	lines := ops.Map(ops.Filter(r.OmittedColumns, hasValues), func(column saved.OmittedColumn) answer.Text {
 		return answer.Textf("%s of %v did not return, because that column of %v was dropped.",
 			answer.FormatGroupedCount(column.Values, "value"), answer.LiteralName(column.Name),
 			tableNameSpan(column.Table))
@@ -74,8 +74,8 @@ func (r rowChangePlan) omittedValuesSection() *answer.Section {
 	return newSentenceSection("omitted_values", "Omitted values", ops.Warning, lines)
 }
 
-func onlyDroppedColumnsError(omitted []fromcopy.OmittedColumn) error {
-	columns := answer.JoinList(" and ", ops.Map(omitted, func(column fromcopy.OmittedColumn) answer.Text {
+func onlyDroppedColumnsError(omitted []saved.OmittedColumn) error {
+	columns := answer.JoinList(" and ", ops.Map(omitted, func(column saved.OmittedColumn) answer.Text {
 		return answer.Textf("%v of %v", answer.LiteralName(column.Name), tableNameSpan(column.Table))
 	}))
 	return &ops.Error{

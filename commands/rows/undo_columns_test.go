@@ -7,13 +7,13 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/rows/fromcopy"
 	"github.com/dbbot/dbbot/ops/rows/relation"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
-func omitNotes(values int64) []fromcopy.OmittedColumn {
-	return []fromcopy.OmittedColumn{{Table: "public.orders", Name: "note", Values: values}}
+func omitNotes(values int64) []saved.OmittedColumn {
+	return []saved.OmittedColumn{{Table: "public.orders", Name: "note", Values: values}}
 }
 
 func formatSentences(section *answer.Section) []string {
@@ -25,12 +25,12 @@ func formatSentences(section *answer.Section) []string {
 
 func TestUndoCardNamesChangedColumnsAndWarnsOnlyOfLostValues(t *testing.T) {
 	for name, test := range map[string]struct {
-		changes  fromcopy.ColumnChanges
+		changes  saved.ColumnChanges
 		severity ops.Severity
 		want     []string
 	}{
 		"dropped": {
-			changes:  fromcopy.ColumnChanges{Omitted: omitNotes(1200), Added: []string{"remark"}},
+			changes:  saved.ColumnChanges{Omitted: omitNotes(1200), Added: []string{"remark"}},
 			severity: ops.Warning,
 			want: []string{
 				"note of orders was dropped, so Undo omits its 1,200 saved values.",
@@ -38,17 +38,17 @@ func TestUndoCardNamesChangedColumnsAndWarnsOnlyOfLostValues(t *testing.T) {
 			},
 		},
 		"dropped and empty": {
-			changes: fromcopy.ColumnChanges{Omitted: omitNotes(0)},
+			changes: saved.ColumnChanges{Omitted: omitNotes(0)},
 			want:    []string{"note of orders was dropped. These rows had no value in it."},
 		},
 		"renamed": {
-			changes: fromcopy.ColumnChanges{Renamed: []relation.Rename{{Old: "note", New: "remark"}}},
+			changes: saved.ColumnChanges{Renamed: []relation.Rename{{Old: "note", New: "remark"}}},
 			want:    []string{"note of orders was renamed to remark, and gets the saved values."},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			test.changes.Table = "public.orders"
-			section := changedColumnsSection([]fromcopy.ColumnChanges{test.changes})
+			section := changedColumnsSection([]saved.ColumnChanges{test.changes})
 
 			if got := formatSentences(section); !slices.Equal(got, test.want) {
 				t.Fatalf("got %q, want %q", got, test.want)
@@ -74,7 +74,7 @@ func TestApprovalOfUndoCoversOnlyTheOmissionsOnItsCard(t *testing.T) {
 	const olderPlan = `{"alias":"orders","system":"1","database":"orders","rows":3,
 		"of":{"Request":7,"Asked":"2026-12-20T10:00:00Z"}}`
 	for name, test := range map[string]struct {
-		approved, now []fromcopy.OmittedColumn
+		approved, now []saved.OmittedColumn
 		isCovered     bool
 	}{
 		"none":          {nil, nil, true},
@@ -103,10 +103,10 @@ func TestApprovalOfUndoCoversOnlyTheOmissionsOnItsCard(t *testing.T) {
 }
 
 func TestUndoOfOnlyADroppedColumnDoesNotCallTheRowsUnchanged(t *testing.T) {
-	preview := fromcopy.UndoPreview{ColumnChanges: []fromcopy.ColumnChanges{{Omitted: omitNotes(1)}}}
+	card := undoCard{plan: rowChangePlan{OmittedColumns: omitNotes(1)}, earlier: approval.Request{ID: 7}}
 
 	const want = "There is nothing to undo, because the column note of orders was dropped."
-	if got := ops.ErrorMessage(nothingToUndoError(approval.Request{ID: 7}, preview), ""); got != want {
+	if got := ops.ErrorMessage(card.explainNothingToUndo(), ""); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

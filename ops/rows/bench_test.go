@@ -168,6 +168,6 @@ func (m *massDeletion) restore() {
 
 func (m *massDeletion) undo() {
 	next := saved.UndoTable{Request: 2, RequestedAt: time.Now()}
-	m.runTransaction(fromcopy.UndoChanges(next, m.restored, false, int64(m.rows), &saved.ChangeResult{}))
+	m.runTransaction(saved.Undo{Of: m.restored}.Run(next, int64(m.rows), &saved.ChangeResult{}))
 	m.expectRows(m.remainingRows)
 }

@@ -73,7 +73,7 @@ func TestPreviewNamesOnlyLaterFilesThatConcernRestoredRows(t *testing.T) {
 		live.failOnError(lastFileSQL, live.conn.QueryRow(t.Context(), lastFileSQL).Scan(&from.LastFileNode))
 
 		live.exec("DELETE FROM orders WHERE id = 1", "UPDATE orders SET seen = 0", tt.sql)
-		from.LaterFiles = []fromcopy.LaterFile{{Name: "later", Script: script.Parse([]byte(tt.sql))}}
+		from.LaterFiles = []relation.LaterFile{{Name: "later", Script: script.Parse([]byte(tt.sql))}}
 
 		if got := live.describeMissedFile(from); got != tt.want {
 			t.Errorf("%s: got %q, want %q", tt.sql, got, tt.want)

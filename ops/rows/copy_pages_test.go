@@ -23,7 +23,8 @@ func TestRestoreFromCopyRestoresColumnsOfLargeTableInPages(t *testing.T) {
 		CREATE TRIGGER fail BEFORE UPDATE ON users FOR EACH ROW EXECUTE FUNCTION fail()`
 	const stateSQL = "SELECT concat_ws(' ', count(*), count(*) FILTER (WHERE phone = 'p' || id), sum(credits)) FROM users"
 	live, copied := newOwnedDatabase(t, schema, loss), newOwnedDatabase(t, schema)
-	from, before := fromcopy.Connection{Conn: copied.conn, PageRows: 10}, live.readState()
+	from := fromcopy.Connection{Conn: copied.conn, PageRows: 10}
+	before := live.readState()
 	phones, credits := []string{"phone"}, []string{"credits"}
 
 	for _, tt := range []struct {
@@ -40,7 +41,8 @@ func TestRestoreFromCopyRestoresColumnsOfLargeTableInPages(t *testing.T) {
 	} {
 		preview, done := live.restoreFrom(from,
 			fromcopy.Selection{Table: "users", IncludeChanged: true, Columns: tt.columns, Condition: tt.condition})
-		got := fmt.Sprint(preview.Estimate, preview.DisabledTriggers, formatTables(done.Tables), formatSkipped(done.Skipped), live.readText(stateSQL))
+		got := fmt.Sprint(preview.Estimate, preview.Triggers.Disabled, formatTables(done.Tables),
+			formatSkipped(done.Skipped), live.readText(stateSQL))
 		if want := fmt.Sprint(tt.estimate, " [fail]", tt.restored, tt.skipped, tt.want); got != want {
 			t.Errorf("%v where %s: got %s, want %s", tt.columns, tt.condition, got, want)
 		}

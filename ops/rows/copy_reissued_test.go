@@ -37,7 +37,8 @@ func TestRestoreFromCopyRefusesOnlyIfIDsWereIssuedTwice(t *testing.T) {
 	signUp := func(count int) string {
 		return fmt.Sprintf("INSERT INTO customers (email) SELECT 'new' || generate_series(1, %d);", count)
 	}
-	all, orders := fromcopy.Selection{}, fromcopy.Selection{Table: "orders"}
+	all := fromcopy.Selection{}
+	orders := fromcopy.Selection{Table: "orders"}
 	emails := fromcopy.Selection{Table: "customers", IncludeChanged: true, Columns: []string{"email"}}
 
 	live, copied := newOwnedDatabase(t), newOwnedDatabase(t)
@@ -86,7 +87,7 @@ func TestRestoreFromCopyRefusesOnlyIfIDsWereIssuedTwice(t *testing.T) {
 			return fromcopy.Restore(u, from, tt.selection, 99, &done)
 		})
 		isReissued := errors.Is(err, fromcopy.ErrReissuedKeys)
-		if tt.isRefused && !isReissued || !tt.isRefused && (err != nil || done.Rows == 0) {
+		if (tt.isRefused && !isReissued) || (!tt.isRefused && (err != nil || done.Rows == 0)) {
 			t.Errorf("%s: got %d rows and %v, want a refusal: %t", tt.name, done.Rows, err, tt.isRefused)
 		}
 	}

@@ -219,15 +219,21 @@ func TestRestoreFromCopyTakesColumnsAndCondition(t *testing.T) {
 	}{
 		{fromcopy.Selection{}, "1:x:10 2:x:500 3:new:10 4:n4:10", `3 "User"`},
 		{fromcopy.Selection{IncludeChanged: true}, "1:n1:10 2:n2:10 3:n3:10 4:n4:10", ""},
-		{fromcopy.Selection{
-			IncludeChanged: true, Columns: []string{"fullname"},
-		}, "1:n1:10 2:n2:500 3:n3:10", `1 "User"`},
-		{fromcopy.Selection{
-			IncludeChanged: true, Columns: []string{"fullName"}, Condition: `"fullName" = 'x'`,
-		}, "1:n1:10 2:n2:500 3:new:10", `2 "User"`},
-		{fromcopy.Selection{
-			IncludeChanged: true, Condition: `"User".id IN (1, 4)`,
-		}, "1:n1:10 2:x:500 3:new:10 4:n4:10", `2 "User"`},
+		{
+			fromcopy.Selection{IncludeChanged: true, Columns: []string{"fullname"}},
+			"1:n1:10 2:n2:500 3:n3:10",
+			`1 "User"`,
+		},
+		{
+			fromcopy.Selection{IncludeChanged: true, Columns: []string{"fullName"}, Condition: `"fullName" = 'x'`},
+			"1:n1:10 2:n2:500 3:new:10",
+			`2 "User"`,
+		},
+		{
+			fromcopy.Selection{IncludeChanged: true, Condition: `"User".id IN (1, 4)`},
+			"1:n1:10 2:x:500 3:new:10 4:n4:10",
+			`2 "User"`,
+		},
 	} {
 		tt.selection.Table = "user"
 		preview, done := live.restore(copied, tt.selection)

@@ -75,7 +75,7 @@ func (k killedChange) build(ctx context.Context) (relation.TxFunc, error) {
 
 	earlier := k.UndoTable
 	earlier.Request--
-	return fromcopy.UndoChanges(k.UndoTable, earlier, false, relation.MaxRows, result), nil
+	return saved.Undo{Of: earlier}.Run(k.UndoTable, relation.MaxRows, result), nil
 }
 
 func runKilledChange(encoded string) {

@@ -135,12 +135,12 @@ func (o *ownedDatabase) run(sql string) (fix.StatementEffect, saved.ChangeResult
 	return effect, done
 }
 
-func (o *ownedDatabase) undoLast() (preview fromcopy.UndoPreview, done saved.ChangeResult) {
+func (o *ownedDatabase) undoLast() (preview saved.UndoPreview, done saved.ChangeResult) {
 	o.t.Helper()
 	earlier := o.last
-	o.failOnError("preview of the undo", o.read(relation.StoreResult(&preview, fromcopy.PreviewUndo(earlier, false))))
+	o.failOnError("preview of the undo", o.read(relation.StoreResult(&preview, saved.Undo{Of: earlier}.Preview)))
 	o.failOnError("undo", o.change(func(u saved.UndoTable) relation.TxFunc {
-		return fromcopy.UndoChanges(u, earlier, false, preview.TotalRows(), &done)
+		return saved.Undo{Of: earlier}.Run(u, saved.SumRows(preview.Forecast.Returned), &done)
 	}))
 	return preview, done
 }
@@ -207,4 +207,11 @@ func formatSkipped(skipped []saved.SkippedRows) string {
 		}
 		return fmt.Sprintf("%d %s: no %s", s.Rows, s.Table, s.MissingParent)
 	}), ", "))
+}
+
+// formatNamed returns "orphaned 3 Post [2 3 4]" for each count.
+func formatNamed(outcome saved.Outcome) string {
+	return strings.Join(ops.Map(outcome.Named, func(c saved.Count) string {
+		return strings.TrimSpace(fmt.Sprint(c.Reason, " ", c.Rows, " ", c.Table.Describe(), " ", c.Keys, " ", c.Rule))
+	}), ", ")
 }

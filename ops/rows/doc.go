@@ -3,5 +3,5 @@
 //
 // Package query reads rows. Package fix changes them with statements, batch changes very many, and fromcopy restores
 // them. These three build on relation, which describes tables and finds rows, and on saved, which keeps rows for an
-// undo. Begin with fix/statement.go.
+// undo and returns them. Begin with fix/statement.go.
 package rows

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dbbot/dbbot/ops/rows/fromcopy"
 	"github.com/dbbot/dbbot/ops/rows/relation"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
@@ -50,8 +50,8 @@ func TestCrashMakesPositionUnknownAndUndoImpossible(t *testing.T) {
 		t.Errorf("got %+v, want a lost position that nobody can continue", preview)
 	}
 
-	var undo fromcopy.UndoPreview
-	err = d.read(relation.StoreResult(&undo, fromcopy.PreviewUndo(d.last, false)))
+	var undo saved.UndoPreview
+	err = d.read(relation.StoreResult(&undo, saved.Undo{Of: d.last}.Preview))
 	if !strings.Contains(fmt.Sprint(err), "A crash or failover has lost the saved rows of #2") {
 		t.Errorf("got %v, want the loss of the saved rows", err)
 	}

@@ -50,7 +50,7 @@ func (o *ownedDatabase) undoLastInLinearTime(action string) {
 	o.t.Helper()
 	earlier := o.last
 	o.changeInLinearTime(action, func(u saved.UndoTable) relation.TxFunc {
-		return fromcopy.UndoChanges(u, earlier, false, 10*manyRows, &saved.ChangeResult{})
+		return saved.Undo{Of: earlier}.Run(u, 10*manyRows, &saved.ChangeResult{})
 	})
 }
 
@@ -194,8 +194,8 @@ func TestUndoRemovesMoreRestoredChildrenThanRowFixMayChange(t *testing.T) {
 	live.exec("INSERT INTO events VALUES (-1, 1)")
 	preview, _ := live.undoLast()
 
-	const want = "1 teams, 100001 events [{events 1 true}]"
-	if got := formatTables(preview.Tables) + withoutPublic(fmt.Sprint(" ", preview.ReferencingTables)); got != want {
+	const want = "100001 events, referenced 1 teams [1]"
+	if got := formatTables(preview.Forecast.ListReturnedTables()) + ", " + formatNamed(preview.Forecast); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

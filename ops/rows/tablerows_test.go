@@ -14,7 +14,6 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/rows/fix"
-	"github.com/dbbot/dbbot/ops/rows/fromcopy"
 	"github.com/dbbot/dbbot/ops/rows/relation"
 	"github.com/dbbot/dbbot/ops/rows/saved"
 	"github.com/dbbot/dbbot/ops/testkit"
@@ -151,7 +150,7 @@ func TestUndoAndRedoRestoreRowsExactly(t *testing.T) {
 			t.Errorf("%s changed nothing, want changed rows", tt.sql)
 		}
 		undo := saved.UndoTable{Request: int64(3*i + 2), RequestedAt: time.Now()}
-		runUndo := fromcopy.UndoChanges(undo, undoTable, false, tt.all, &done)
+		runUndo := saved.Undo{Of: undoTable}.Run(undo, tt.all, &done)
 		if err := runInTransaction(t, conn, runUndo); err != nil || done.Rows != tt.all ||
 			done.AlteredRows != 0 {
 			t.Fatalf("undo of %s = %+v, %v; want %d rows, none altered", tt.sql, done, err, tt.all)
@@ -160,22 +159,22 @@ func TestUndoAndRedoRestoreRowsExactly(t *testing.T) {
 			t.Errorf("%s: rows after the undo:\n%s\nwant\n%s", tt.sql, now, before)
 		}
 		redo := saved.UndoTable{Request: int64(3*i + 3), RequestedAt: time.Now()}
-		runRedo := fromcopy.UndoChanges(redo, undo, false, tt.all, &done)
+		runRedo := saved.Undo{Of: undo}.Run(redo, tt.all, &done)
 		if err := runInTransaction(t, conn, runRedo); err != nil || done.Rows != tt.all {
 			t.Fatalf("redo of %s = %+v, %v; want %d rows", tt.sql, done, err, tt.all)
 		}
 		if now := readText(t, conn, allRowsSQL); now != after {
 			t.Errorf("%s: rows after the redo:\n%s\nwant\n%s", tt.sql, now, after)
 		}
-		if err := runInTransaction(t, conn, fromcopy.UndoChanges(saved.UndoTable{
+		if err := runInTransaction(t, conn, saved.Undo{Of: redo}.Run(saved.UndoTable{
 			Request: int64(1000 + i), RequestedAt: time.Now(),
-		}, redo, false, tt.all, &done)); err != nil {
+		}, tt.all, &done)); err != nil {
 			t.Fatal(err)
 		}
 	}
 }
 
-// UndoChanges does not touch rows that others have changed since, unless the caller asks for it.
+// An undo does not touch rows that others have changed since, unless the caller asks for it.
 func TestUndoSkipsRowsChangedSinceUnlessForced(t *testing.T) {
 	t.Parallel()
 	conn := createDatabase(t)
@@ -189,24 +188,24 @@ func TestUndoSkipsRowsChangedSinceUnlessForced(t *testing.T) {
 	if _, err := conn.Exec(t.Context(), `UPDATE "Carts" SET "Note" = 'newer' WHERE id = 2`); err != nil {
 		t.Fatal(err)
 	}
-	var preview fromcopy.UndoPreview
-	previewUndo := relation.StoreResult(&preview, fromcopy.PreviewUndo(undoTable, false))
-	if err := runInTransaction(t, conn, previewUndo); err != nil || preview.TotalRows() != 2 ||
-		relation.SumChangedRows(preview.ChangedSince) != 1 {
+	var preview saved.UndoPreview
+	previewUndo := relation.StoreResult(&preview, saved.Undo{Of: undoTable}.Preview)
+	if err := runInTransaction(t, conn, previewUndo); err != nil || saved.SumRows(preview.Forecast.Returned) != 2 ||
+		formatNamed(preview.Forecast) != "edited 1 Carts [2]" {
 		t.Fatalf("preview = %+v, %v; want 2 rows and 1 changed since", preview, err)
 	}
-	if err := runInTransaction(t, conn, fromcopy.UndoChanges(saved.UndoTable{
+	if err := runInTransaction(t, conn, saved.Undo{Of: undoTable}.Run(saved.UndoTable{
 		Request: 2, RequestedAt: time.Now(),
-	}, undoTable, false, 2, &done)); err != nil || done.Rows != 2 {
+	}, 2, &done)); err != nil || done.Rows != 2 {
 		t.Fatalf("undo = %+v, %v; want 2 rows", done, err)
 	}
 	const notes = `SELECT string_agg("Note", ', ' ORDER BY id) FROM "Carts" WHERE id < 4`
 	if now := readText(t, conn, notes); now != "it's 1, newer, it's 3" {
 		t.Errorf("notes = %q, want row 2 left alone", now)
 	}
-	if err := runInTransaction(t, conn, fromcopy.UndoChanges(saved.UndoTable{
+	if err := runInTransaction(t, conn, saved.Undo{Of: undoTable, OverwritesEdits: true}.Run(saved.UndoTable{
 		Request: 3, RequestedAt: time.Now(),
-	}, undoTable, true, 2, &done)); err != nil || done.Rows != 1 {
+	}, 2, &done)); err != nil || done.Rows != 1 {
 		t.Fatalf("forced undo = %+v, %v; want 1 row", done, err)
 	}
 	if now := readText(t, conn, notes); now != "it's 1, it's 2, it's 3" {
@@ -254,7 +253,8 @@ func TestIrreversibleOrOversizedStatementsAreRefused(t *testing.T) {
 			t.Errorf("preview of %s: error = %v, want %q", tt.sql, err, tt.wantError)
 		}
 		err := runInTransaction(t, conn, fix.SaveRowsThenRun(saved.UndoTable{
-			Request: int64(i), RequestedAt: time.Now(),
+			Request:     int64(i),
+			RequestedAt: time.Now(),
 		}, fix.Statements{statement}, 5, &done))
 		if refused, ok := errors.AsType[*ops.Error](err); !ok || !strings.Contains(refused.MessageWithHint(), tt.wantError) {
 			t.Errorf("%s: %v, want %q", tt.sql, err, tt.wantError)

@@ -86,6 +86,23 @@ func TestTriggerChangesAreNamedBeforeAndAfterAndUndoneIfSaved(t *testing.T) {
 	}
 }
 
+func TestUndoNamesRowsThatItsSkippedTriggerKeepsAndSoDoesItsOwnUndo(t *testing.T) {
+	t.Parallel()
+	const keepBalance = "UPDATE accounts SET balance = balance + coalesce(new.amount, 0) - coalesce(old.amount, 0) " +
+		"WHERE id = 1"
+	d := newOwnedDatabase(t, paymentsSchemaSQL,
+		createTriggerSQL("TRIGGER react AFTER INSERT OR DELETE ON payments", keepBalance))
+	d.run("DELETE FROM payments WHERE id = 1")
+	d.exec("INSERT INTO payments VALUES (3, 1, 30)")
+
+	for _, want := range []string{"edited 1 accounts [1]", "misses trigger 1 accounts [1]"} {
+		preview, done := d.undoLast()
+		if formatNamed(preview.Forecast) != want || formatNamed(done.Outcome) != want {
+			t.Errorf("got %q, then %q; want %q", formatNamed(preview.Forecast), formatNamed(done.Outcome), want)
+		}
+	}
+}
+
 func TestStatementIsRolledBackIfTriggerChangesUnapprovedTable(t *testing.T) {
 	t.Parallel()
 	d := newOwnedDatabase(t, paymentsSchemaSQL)

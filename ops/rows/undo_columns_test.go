@@ -1,14 +1,12 @@
 package rows_test
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/rows/fix"
-	"github.com/dbbot/dbbot/ops/rows/fromcopy"
 	"github.com/dbbot/dbbot/ops/rows/relation"
 	"github.com/dbbot/dbbot/ops/rows/saved"
 	"github.com/dbbot/dbbot/ops/testkit"
@@ -34,13 +32,15 @@ func TestUndoRestoresOnlyChangedColumnsAndNamesLaterChanges(t *testing.T) {
 		DELETE FROM users WHERE id = 4; ALTER TABLE users DROP email`)
 
 	preview, _ := d.undoLast()
-	later := fmt.Sprint(formatTables(preview.ChangedSince), preview.ChangedColumns, formatTables(preview.DeletedSince))
-	if got, want := d.readText(usersSQL), "1 pro new, 2 team new, 3 pro old"; got != want || later != "2 users[edits plan]1 users" {
+	later := formatNamed(preview.Forecast)
+	const wantLater = "edited 2 users [1 2], gone 1 users [4]"
+	const want = "1 free new, 2 team new, 3 pro old"
+	if got := d.readText(usersSQL); got != want || later != wantLater {
 		t.Errorf("got %s and the later changes %s, want %s", got, later, want)
 	}
 
 	d.failOnError("undo of all", d.change(func(u saved.UndoTable) relation.TxFunc {
-		return fromcopy.UndoChanges(u, statement, true, 2, &saved.ChangeResult{})
+		return saved.Undo{Of: statement, OverwritesEdits: true}.Run(u, 2, &saved.ChangeResult{})
 	}))
 	if got, want := d.readText(usersSQL), "1 pro new, 2 pro new, 3 pro old"; got != want {
 		t.Errorf("after the undo of all: got %s, want %s", got, want)

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/rows/fromcopy"
 	"github.com/dbbot/dbbot/ops/rows/relation"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 	"github.com/dbbot/dbbot/ops/testkit"
 )
 
@@ -35,7 +35,7 @@ func undoRefuses(migration, refusal string) migratedUndo {
 }
 
 // formatColumnChanges returns "-tag:1 body>text +more" for a dropped, a renamed and an added column.
-func formatColumnChanges(tables []fromcopy.ColumnChanges) string {
+func formatColumnChanges(tables []saved.ColumnChanges) string {
 	var parts []string
 	for _, changes := range tables {
 		for _, column := range changes.Omitted {
@@ -54,7 +54,8 @@ func formatColumnChanges(tables []fromcopy.ColumnChanges) string {
 func (o *ownedDatabase) expectUndo(want migratedUndo) {
 	o.t.Helper()
 	if want.refusal != "" {
-		err := o.read(relation.StoreResult(new(fromcopy.UndoPreview), fromcopy.PreviewUndo(o.last, true)))
+		err := o.read(relation.StoreResult(new(saved.UndoPreview),
+			saved.Undo{Of: o.last, OverwritesEdits: true}.Preview))
 		if got := ops.ErrorMessage(err, fmt.Sprint(err)); !strings.Contains(got, want.refusal) {
 			o.t.Errorf("got the error %q, want one with %q", got, want.refusal)
 		}

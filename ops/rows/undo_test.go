@@ -98,17 +98,23 @@ func TestPreviewShowsOnlyGeneratedTextKeys(t *testing.T) {
 	}
 }
 
-func TestUndoOfInsertNamesAndSavesRowsThatReferToItSince(t *testing.T) {
+func TestUndoOfInsertKeepsAndNamesRowsToWhichOthersReferSince(t *testing.T) {
 	t.Parallel()
 	d := newOwnedDatabase(t, prismaSchemaSQL)
-	d.run(`INSERT INTO "Post" (id) VALUES (9)`)
-	d.exec(`INSERT INTO "Post" (id, parent) VALUES (10, 9); INSERT INTO "_PostToTag" VALUES (10, 1)`)
+	const laterSQL = `INSERT INTO "Post" (id, parent) VALUES (10, 9); INSERT INTO "_PostToTag" VALUES (10, 1)`
+	d.run(`INSERT INTO "Post" (id, parent) VALUES (7, NULL), (8, NULL), (9, 8)`)
+	d.exec(laterSQL)
 	withReplies := d.readState()
 
-	preview, _ := d.undoLast()
-	if got, want := withoutPublic(fmt.Sprint(preview.ReferencingTables)), `[{"Post" 1 true} {"_PostToTag" 1 true}]`; got != want {
-		t.Errorf("got related rows %s, want %s", got, want)
+	preview, done := d.undoLast()
+	const want = "referenced 2 Post [8 9]"
+	if formatNamed(preview.Forecast) != want || formatNamed(done.Outcome) != want || done.Rows != 1 {
+		t.Errorf("got %q, then %+v; want %q", formatNamed(preview.Forecast), done, want)
 	}
+	if got := d.readText(`SELECT string_agg(id::text, ' ' ORDER BY id) FROM "Post" WHERE id > 4`); got != "8 9 10" {
+		t.Errorf("got the posts %s, want 8 9 10", got)
+	}
+
 	d.undoLast()
 	d.expectState("after the redo", withReplies)
 }
@@ -120,9 +126,9 @@ func TestUndoNamesRowsWhoseUniqueValueIsTaken(t *testing.T) {
 	d.exec(`INSERT INTO "User" (id, email, team) VALUES ('ben2', 'B@x', 1)`)
 
 	preview, done := d.undoLast()
-	const want = `1 "User": taken, 3 "Post": no "User"`
-	if formatSkipped(preview.Skipped) != want || formatSkipped(done.Skipped) != want || done.Rows != 0 {
-		t.Errorf("got %q, then %+v; want %q", formatSkipped(preview.Skipped), done, want)
+	const want = "orphaned 3 Post [2 3 4], taken 1 User []"
+	if formatNamed(preview.Forecast) != want || formatNamed(done.Outcome) != want || done.Rows != 0 {
+		t.Errorf("got %q, then %+v; want %q", formatNamed(preview.Forecast), done, want)
 	}
 }
 
@@ -150,6 +156,31 @@ func TestUndoRestoresRowsThatOlderVersionSaved(t *testing.T) {
 	}
 }
 
+// The undo table is as version 0.20 left it after an UPDATE. Its layout does not say which columns were set.
+func TestUndoRestoresRowsThatVersion20Saved(t *testing.T) {
+	t.Parallel()
+	d := newOwnedDatabase(t, `CREATE TABLE carts (id int PRIMARY KEY, note text, cents int);
+		INSERT INTO carts VALUES (1, 'new', 0), (2, 'edited', 0);
+		CREATE TABLE dbbot_migrations.kept_7_65d2c1a0b3000 (n bigint NOT NULL, relation text NOT NULL,
+			key jsonb NOT NULL, was jsonb, became jsonb, PRIMARY KEY (relation, key));
+		INSERT INTO dbbot_migrations.kept_7_65d2c1a0b3000 SELECT n, 'public.carts', jsonb_build_object('id', n::text),
+			'{"note": "old", "cents": "5"}', '{"note": "new", "cents": "0"}' FROM generate_series(1, 2) n`)
+	d.last = saved.UndoTable{Request: 7, RequestedAt: time.UnixMicro(0x65d2c1a0b3000)}
+	const layoutFormat = `{"version":1,"oid":%s,` +
+		`"tables":{"public.carts":{"oid":%s,"columns":{"cents":3,"id":1,"note":2}}}}`
+	layout := fmt.Sprintf(layoutFormat,
+		d.readText("SELECT '"+d.last.String()+"'::regclass::oid::text"),
+		d.readText("SELECT 'carts'::regclass::oid::text"))
+	d.exec("COMMENT ON TABLE " + d.last.String() + " IS '" + layout + "'")
+	d.exec("UPDATE carts SET note = note WHERE id = 2")
+
+	_, done := d.undoLast()
+	got := d.readText("SELECT string_agg(t::text, ' ' ORDER BY id) FROM carts t") + " " + formatNamed(done.Outcome)
+	if want := "(1,old,5) (2,edited,0) edited 1 carts [2]"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 // At Supabase, the role may write to auth.users but does not own it.
 func TestUndoSkipsTriggerOnTableOfProvider(t *testing.T) {
 	t.Parallel()
@@ -168,7 +199,7 @@ func TestUndoSkipsTriggerOnTableOfProvider(t *testing.T) {
 	d.run("DELETE FROM auth.users WHERE id = 1")
 	preview, _ := d.undoLast()
 	d.expectState("after the undo", before)
-	if got := fmt.Sprint(preview.RunningTriggers, preview.DisabledTriggers); got != "[] [welcome]" {
+	if got := fmt.Sprint(preview.Triggers.Running, preview.Triggers.Disabled); got != "[] [welcome]" {
 		t.Errorf("got running and disabled triggers %s, want only welcome disabled", got)
 	}
 	clustertest.Exec(t, d.adminURL, "REVOKE SET ON PARAMETER session_replication_role FROM "+d.role)
@@ -188,7 +219,8 @@ func TestUndoOverwritesRowsOfTriggerThatCannotBeDisabled(t *testing.T) {
 	d.run("DELETE FROM auth.users WHERE id = 1")
 	preview, _ := d.undoLast()
 	d.expectState("after the undo", before)
-	if got := fmt.Sprint(preview.RunningTriggers, preview.TriggerEffect.Unsaved); got != "[add_profile] [public.profiles]" {
+	got := fmt.Sprint(preview.Triggers.Running, preview.Triggers.Effect.Unsaved)
+	if got != "[add_profile] [public.profiles]" {
 		t.Errorf("got running triggers and their tables %s, want add_profile and profiles", got)
 	}
 }

@@ -113,7 +113,12 @@ func TestCardsAndOutcomesOfRowChangesNameAllEffects(t *testing.T) {
 			"", "run INSERT INTO customers (id, credits) VALUES (1, 0), (9, 1) ON CONFLICT (id) DO UPDATE SET credits = 0 shop", "6 41 15 150",
 			"Add or update 2 rows in customers|Added or updated 2 rows in customers",
 		},
-		{"", "undo 3 shop", "5 50 15 150", "Undo #3: restore 2 rows of customers|removes 1 new row"},
+		{
+			"",
+			"undo 3 shop",
+			"5 50 15 150",
+			"Undo #3: restore 2 rows of customers|removes 1 row of customers that the change added",
+		},
 		{"", "run UPDATE customers SET credits = 0 shop", "5 0 15 150", "Update all 5 rows of customers|It has no WHERE clause|Updated 5 rows of customers"},
 		{
 			"UPDATE customers SET credits = 500 WHERE id = 1; DELETE FROM customers WHERE id = 5", "restore rows dbbot-look-7 shop customers", "5 510 15 120",

@@ -68,6 +68,8 @@ func TestUndoWithoutRowFixesNeedsApprovalsOfMigrateDownAndExpires(t *testing.T) 
 		"bot to ana: … leads …",
 		"mia> /db undo 2 shop",
 		"bot to everyone: ✋ Undo … Request #3 · pending …",
+		"bot to everyone in the thread: The full plan is in this file. …",
+		"bot to everyone in the thread: [plan-3.txt]",
 		"lee clicks Approve",
 		"bot to lee in a form: Approve #3 …",
 		"lee writes: shop",
@@ -137,6 +139,7 @@ func TestUndoThatDropsFilledTablesRaisesNoAlarm(t *testing.T) {
 	c.PlaySteps(
 		"ana> /db undo 2 shop",
 		"bot to everyone: ✋ Loses data: Undo … Request #4 · pending …",
+		"bot to everyone in the thread: … DROP TABLE public.reasons, public.refunds; …",
 		"lee clicks Approve",
 		"bot to lee in a form: Approve #4 …",
 		"lee writes: shop",

@@ -108,6 +108,31 @@ func withoutMigrations(all, unwanted []Migration) []Migration {
 	return ops.Filter(all, func(m Migration) bool { return !isUnwanted[m.Name] })
 }
 
+// ListChangedAfter returns the migrations that are known to have run after a time, or that had run before it and were
+// undone since. If some files are gone, it returns the others and an *ops.Error.
+func (s Status) ListChangedAfter(earlier time.Time) (changed []Migration, _ error) {
+	var undone []string
+	isSeen := map[string]bool{}
+	for _, step := range s.history.RecordedSteps {
+		if !step.At.After(earlier) {
+			continue
+		}
+		if !isSeen[step.Name] && step.Down {
+			undone = append(undone, step.Name)
+		}
+		isSeen[step.Name] = true
+	}
+
+	names := ops.SortedUnique(append(undone, s.history.ListAppliedAfter(earlier)...))
+	changed = ops.Filter(s.set.Migrations, func(m Migration) bool {
+		return m.Up != nil && slices.Contains(names, m.Name)
+	})
+	if gone := ops.Subtract(names, Names(changed)); len(gone) > 0 {
+		return changed, &ops.Error{Message: "The folder lacks " + ops.JoinNames(gone, len(gone)) + "."}
+	}
+	return changed, nil
+}
+
 // ListAppliedAfter returns the names of the migrations that are known to have run after a time: all of them if the
 // tool stores times, and otherwise those that dbbot has run.
 func (h History) ListAppliedAfter(earlier time.Time) (names []string) {

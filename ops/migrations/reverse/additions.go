@@ -10,32 +10,54 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 )
 
 // An undo drops the new tables and columns of a file. A checksum of what the file has written into them shows whether
 // somebody has added, changed or removed values there since.
 
-// ownValuesSQL takes a table and a column, as literals and as names. It omits the value that ADD COLUMN has given all
-// rows.
-const ownValuesSQL = `(SELECT (attmissingval::text::text[])[1] AS initial FROM pg_attribute
-		WHERE attrelid = %s::regclass AND quote_ident(attname) = %s) added, %s t
-	WHERE CASE WHEN initial IS NULL THEN num_nonnulls(t.%[4]s) > 0
-		ELSE num_nulls(t.%[4]s) > 0 OR concat(t.%[4]s) <> initial END`
+func (a Addition) String() string { return string(a.Table) + " " + a.Column }
+
+func (a Addition) newCount() saved.Count {
+	return saved.Count{Table: a.Table, Column: describeName(a.Column)}
+}
+
+// buildHasValueSQL returns a condition for t. It omits the value that ADD COLUMN has given all rows.
+func (a Addition) buildHasValueSQL() string {
+	if a.Column == "" {
+		return "true"
+	}
+
+	const initialSQL = `(SELECT (attmissingval::text::text[])[1] FROM pg_attribute
+		WHERE attrelid = %s::regclass AND quote_ident(attname) = %s)`
+	const hasValueSQL = `CASE WHEN %[1]s IS NULL THEN num_nonnulls(t.%[2]s) > 0
+		ELSE num_nulls(t.%[2]s) > 0 OR concat(t.%[2]s) <> %[1]s END`
+	return fmt.Sprintf(hasValueSQL, fmt.Sprintf(initialSQL, a.Table.FormatLiteral(), ops.QuoteLiteral(a.Column)),
+		a.Column)
+}
+
+// additionSum is the row of buildSumSQL.
+type additionSum struct {
+	rows, laterRows int64
+	checksum        string
+}
+
+func (a *additionSum) listTargets() []any { return []any{&a.rows, &a.laterRows, &a.checksum} }
 
 // buildSumSQL counts the values, and those that meet a condition. It then selects their checksum.
 func (a Addition) buildSumSQL(conditionSQL string) string {
 	valueSQL := "t.*"
-	fromSQL := "ONLY " + a.Table + " t"
-	if a.Column != "" {
-		fromSQL = fmt.Sprintf(ownValuesSQL, ops.QuoteLiteral(a.Table), ops.QuoteLiteral(a.Column), a.Table, a.Column)
+	table := a.Table
+	if a.Column == "" {
+		table = "ONLY " + table
 	}
 	if len(a.Key) > 0 {
 		valueSQL = "t." + strings.Join(a.Key, ", t.") + ", t." + a.Column
 	}
 
 	const sumSQL = `SELECT count(*), count(*) FILTER (WHERE %s),
-		coalesce(sum(hashtextextended(ROW(%s)::text, 0)), 0)::text FROM %s`
-	return fmt.Sprintf(sumSQL, conditionSQL, valueSQL, fromSQL)
+		coalesce(sum(hashtextextended(ROW(%s)::text, 0)), 0)::text FROM %s t WHERE %s`
+	return fmt.Sprintf(sumSQL, conditionSQL, valueSQL, table, a.buildHasValueSQL())
 }
 
 // sumAdditions follows the commit, because it reads whole tables. If that takes too long, or if somebody has already
@@ -46,38 +68,43 @@ func (r *Reverse) sumAdditions(ctx context.Context, conn *pgx.Conn) {
 	}
 	defer connect.DiscardTransaction(ctx, conn)
 
-	c := &counter{tx: conn, reverses: []*Reverse{r}}
-	c.err = connect.ExecScript(ctx, conn, connect.BeginReadOnlySQL, connect.DiscardPointSQL,
-		connect.TransactionSettingsSQL(textSettings), countTimeoutSQL)
+	c := newCounter(conn, []*Reverse{r})
+	c.Err = connect.ExecScript(ctx, conn, connect.BeginReadOnlySQL, connect.DiscardPointSQL)
 
 	for i, a := range r.Additions {
-		var laterRows int64
+		var sum additionSum
 		sql := a.buildSumSQL(c.buildIsLaterSQL("t"))
-		if !a.IsUnwritten && c.tryQuery(ctx, sql, &a.Rows, &laterRows, &a.Checksum) && laterRows == 0 {
-			r.Additions[i] = a
+		if !a.IsUnwritten && c.TryQuery(ctx, sql, sum.listTargets()...) && sum.laterRows == 0 {
+			r.Additions[i].Rows = sum.rows
+			r.Additions[i].Checksum = sum.checksum
 		}
 	}
 }
 
-func (c *counter) countAdditions(ctx context.Context, r *Reverse) {
-	for _, a := range r.Additions {
-		destroyed := Count{Table: describeName(a.Table), Column: describeName(a.Column)}
-		removed := destroyed
+func (c *counter) countAddition(ctx context.Context, since *LaterWrites, r *Reverse, a Addition) {
+	var sum additionSum
+	destroyed := a.newCount()
+	isSlow := c.timeSearch(since, destroyed.Table, func() bool {
+		destroyed.IsUnknown = !c.TryQuery(ctx, a.buildSumSQL(c.buildIsLaterSQL("t")), sum.listTargets()...)
+		return !destroyed.IsUnknown
+	})
+	if isSlow {
+		since.slowAdditions = append(since.slowAdditions, a.String())
+	}
+	if !destroyed.IsUnknown && sum.checksum == a.Checksum {
+		return
+	}
 
-		var rows int64
-		var checksum string
-		destroyed.IsUnknown = !c.tryQuery(ctx, a.buildSumSQL(c.buildIsLaterSQL("t")), &rows, &destroyed.Rows, &checksum)
-		if !destroyed.IsUnknown && checksum == a.Checksum {
-			continue
-		}
-		destroyed.IsUpperLimit = a.Column != "" && !a.IsUnwritten && r.MayWrite
-		appendCount(&c.since.Destroyed, destroyed)
+	destroyed.Rows = sum.laterRows
+	destroyed.IsUpperLimit = a.Column != "" && !a.IsUnwritten && r.MayWrite
+	since.Destroyed = saved.AppendCount(since.Destroyed, destroyed)
 
-		if !destroyed.IsUnknown {
-			removed.Rows = a.Rows - rows
-			removed.IsUnknown = r.MayWrite && !a.IsUnwritten && a.Checksum == "" && destroyed.Rows == 0
-			appendCount(&c.since.Removed, removed)
-		}
+	if !destroyed.IsUnknown {
+		removed := a.newCount()
+		removed.Reason = saved.RemovedSince
+		removed.Rows = a.Rows - sum.rows
+		removed.IsUnknown = r.MayWrite && !a.IsUnwritten && a.Checksum == "" && destroyed.Rows == 0
+		since.Removed = saved.AppendCount(since.Removed, removed)
 	}
 }
 
@@ -89,7 +116,7 @@ func (r *Reverse) markUnwrittenAdditions(file File) {
 	}
 
 	for i, a := range r.Additions {
-		table := file.After["TABLE "+a.Table]
+		table := file.After.findTable(a.Table)
 		isPartitioned := table == nil || !table.Facts.HasRows
 		r.Additions[i].IsUnwritten = a.Column != "" && !isPartitioned && !slices.Contains(written, a.Table)
 	}

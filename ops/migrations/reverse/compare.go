@@ -6,30 +6,23 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 )
 
 // Before the commit, the saver moves what differs from its copies into the undo table. PostgreSQL's counters must then
 // show that the file has written nothing else.
 
-// SavedChanges says what the undo table has of a table.
-type SavedChanges struct {
-	Inserted, Deleted, Updated int64    // rows; a row that loses a column counts as updated
-	UpdatedColumns             []string // without quotes
-	TimeColumns                []string // those of them that got the time of the run, such as updated_at
-}
-
-func (s SavedChanges) hasSavedRows() bool { return s.Inserted+s.Deleted+s.Updated > 0 }
-
 // unsavedWriteError names tables in which the file has written rows that the saver had not copied.
-type unsavedWriteError struct{ tables []string }
+type unsavedWriteError struct{ tables []saved.TableName }
 
-func (u *unsavedWriteError) Error() string { return "writes to " + strings.Join(u.tables, ", ") }
+func (u *unsavedWriteError) Error() string {
+	return "writes to " + joinMapped(u.tables, ", ", saved.TableName.Describe)
+}
 
 // growthSQL selects by how many rows a table has grown, as the undo table has it.
 const growthSQL = `SELECT /* dbbot */ count(*) FILTER (WHERE was IS NULL) - count(*) FILTER (WHERE became IS NULL)
@@ -42,7 +35,7 @@ func (s *saver) finish(ctx context.Context, tx *pgx.Conn) error {
 		statements = append(statements, s.listComparisons(t, buildCopyName(i))...)
 		if !t.IsCopied() {
 			statements = append(statements,
-				fmt.Sprintf(growthSQL, s.findOID(t), s.table, t.buildIsSavedSQL()), "DROP FUNCTION "+buildCopyName(i))
+				fmt.Sprintf(growthSQL, s.findOID(t), s.table, t.BuildIsSavedSQL()), "DROP FUNCTION "+buildCopyName(i))
 		}
 		statements = append(statements, "DROP TABLE "+buildCopyName(i))
 	}
@@ -59,7 +52,7 @@ func (s *saver) finish(ctx context.Context, tx *pgx.Conn) error {
 	if err := json.Unmarshal([]byte(values["writes"]), &writes); err != nil {
 		return err
 	}
-	var unsaved []string
+	var unsaved []saved.TableName
 	for _, oid := range slices.Sorted(maps.Keys(s.writesBefore)) {
 		if now, exists := writes[oid]; exists && !s.hasSavedWrites(oid, now, values[fmt.Sprint("growth_", oid)]) {
 			unsaved = append(unsaved, s.writesBefore[oid].Name)
@@ -69,7 +62,7 @@ func (s *saver) finish(ctx context.Context, tx *pgx.Conn) error {
 	if len(unsaved) == 0 {
 		return nil
 	}
-	reason := newReason("It also wrote rows of %s, which dbbot had not saved.", describeName(unsaved[0]))
+	reason := newReason("It also wrote rows of %s, which dbbot had not saved.", unsaved[0].Describe())
 	reason.Cause = &unsavedWriteError{unsaved}
 	return reason
 }
@@ -99,73 +92,64 @@ func (s *saver) hasSavedWrites(oid uint32, now tableWrites, growth string) bool 
 
 // listComparisons saves a deleted or inserted row whole. Of an updated row, it saves the columns that differ.
 func (s *saver) listComparisons(t SavedTable, copyName string) []string {
-	copied := func(c SavedColumn) string {
+	copied := func(c saved.Column) string {
 		if !t.copiesColumn(c) {
 			return "NULL"
 		}
 		return "b." + c.Name
 	}
-	present := func(c SavedColumn) string { return buildTextSQL(c.NameAfter) }
-	insertSQL := fmt.Sprintf("INSERT /* dbbot */ INTO %s SELECT 0, %s, ", s.table, ops.QuoteLiteral(t.Name))
-	key := t.listKey()
+	present := func(c saved.Column) string { return buildTextSQL(c.NameAfter) }
+	insertSQL := fmt.Sprintf("INSERT /* dbbot */ INTO %s SELECT 0, %s, ", s.table, t.Name.FormatLiteral())
+	key := t.ListKey()
 
-	if t.isDropped() || !t.IsWritten {
+	if t.IsDropped() || !t.IsWritten {
 		became := "'{}'"
-		if t.isDropped() {
+		if t.IsDropped() {
 			became = "NULL"
 		}
 		return []string{insertSQL + fmt.Sprintf("%s, %s, %s FROM %s b",
-			buildObjectSQL(key, copied), buildObjectSQL(t.listDroppedColumns(), copied), became, copyName)}
+			saved.BuildObjectSQL(key, copied), saved.BuildObjectSQL(t.ListDroppedColumns(), copied), became, copyName)}
 	}
 
-	surviving := t.listSurvivingColumns()
-	buildDifferencesSQL := func(value func(SavedColumn) string) string {
-		return joinMapped(ops.Filter(surviving, t.copiesColumn), " || ", func(c SavedColumn) string {
-			together := t.listAssignedWith(c)
+	surviving := t.ListSurvivingColumns()
+	buildDifferencesSQL := func(value func(saved.Column) string) string {
+		return joinMapped(ops.Filter(surviving, t.copiesColumn), " || ", func(c saved.Column) string {
+			together := t.ListAssignedWith(c)
 			return fmt.Sprintf("CASE WHEN (%s) IS DISTINCT FROM (%s) THEN %s ELSE '{}'::jsonb END",
 				joinMapped(together, ", ", copied), joinMapped(together, ", ", present),
-				buildObjectSQL([]SavedColumn{c}, value))
+				saved.BuildObjectSQL([]saved.Column{c}, value))
 		})
 	}
 	wasSQL := buildDifferencesSQL(copied)
-	if dropped := t.listDroppedColumns(); len(dropped) > 0 {
-		wasSQL += " || " + buildObjectSQL(dropped, copied)
+	if dropped := t.ListDroppedColumns(); len(dropped) > 0 {
+		wasSQL += " || " + saved.BuildObjectSQL(dropped, copied)
 	}
 
 	const compareSQL = `key, was, became FROM (SELECT %s AS key,
 			CASE WHEN t.xmin IS NULL THEN %s WHEN b.dbbot_version IS NOT NULL THEN %s END AS was,
 			CASE WHEN b.dbbot_version IS NULL THEN %s WHEN t.xmin IS NOT NULL THEN %s END AS became
 		FROM %s b %s OFFSET 0) compared WHERE was IS DISTINCT FROM became`
-	keySQL := buildObjectSQL(key, func(c SavedColumn) string {
+	keySQL := saved.BuildObjectSQL(key, func(c saved.Column) string {
 		return "coalesce(" + copied(c) + ", " + present(c) + ")"
 	})
 	return ops.Map(s.listJoins(t), func(joinSQL string) string {
-		return insertSQL + fmt.Sprintf(compareSQL, keySQL, buildObjectSQL(t.Columns, copied), wasSQL,
-			buildObjectSQL(surviving, present), buildDifferencesSQL(present), copyName, joinSQL)
-	})
-}
-
-// listAssignedWith includes the column itself. A weight that stays NULL is saved with its new unit, so that a later
-// weight keeps that unit.
-func (s SavedTable) listAssignedWith(c SavedColumn) []SavedColumn {
-	return ops.Filter(s.Columns, func(other SavedColumn) bool {
-		return other == c || slices.ContainsFunc(s.Assignments, func(columns []string) bool {
-			return slices.Contains(columns, c.Name) && slices.Contains(columns, other.Name)
-		})
+		return insertSQL + fmt.Sprintf(compareSQL, keySQL, saved.BuildObjectSQL(t.Columns, copied), wasSQL,
+			saved.BuildObjectSQL(surviving, present), buildDifferencesSQL(present), copyName, joinSQL)
 	})
 }
 
 // listJoins pairs the copy with the rows that may differ. A row that the transaction has written has its id as xmin.
 func (s *saver) listJoins(t SavedTable) []string {
-	joinSQL := " JOIN ONLY " + t.NameAfter + " t ON " + joinMapped(t.listKey(), " AND ", func(c SavedColumn) string {
-		if t.IsCopied() {
-			return "b." + c.Name + " = " + buildTextSQL(c.NameAfter)
-		}
-		return c.buildEqualitySQL("b."+t.buildKeyName(c), "t."+c.NameAfter)
-	})
+	joinSQL := " JOIN ONLY " + string(t.NameAfter) + " t ON " +
+		joinMapped(t.ListKey(), " AND ", func(c saved.Column) string {
+			if t.IsCopied() {
+				return "b." + c.Name + " = " + buildTextSQL(c.NameAfter)
+			}
+			return c.BuildEqualitySQL("b."+t.buildKeyName(c), "t."+c.NameAfter)
+		})
 
 	switch {
-	case len(t.listDroppedColumns()) > 0:
+	case len(t.ListDroppedColumns()) > 0:
 		return []string{"FULL" + joinSQL}
 	case t.IsCopied():
 		return []string{"FULL" + joinSQL + " WHERE b.dbbot_version IS DISTINCT FROM t.xmin"}
@@ -182,38 +166,11 @@ func (s *saver) listJoins(t SavedTable) []string {
 	}
 }
 
-// buildObjectSQL returns a JSON object with a text for each column.
-func buildObjectSQL(columns []SavedColumn, value func(SavedColumn) string) string {
-	names := joinMapped(columns, ", ", SavedColumn.buildFieldSQL)
-	return fmt.Sprintf("jsonb_object(ARRAY[%s]::text[], ARRAY[%s]::text[])", names, joinMapped(columns, ", ", value))
-}
-
-func (s SavedColumn) buildFieldSQL() string { return ops.QuoteLiteral(ops.UnquoteName(s.Name)) }
-
-// summarySQL takes the undo table. A column with less precision may round the start of the transaction down.
-const summarySQL = `SELECT /* dbbot */ count(*) FILTER (WHERE was IS NULL), count(*) FILTER (WHERE became IS NULL),
-		count(*) FILTER (WHERE was IS NOT NULL AND became IS NOT NULL),
-		ARRAY(SELECT DISTINCT pg_catalog.jsonb_object_keys(was) FROM %[1]s WHERE relation = $1 AND became IS NOT NULL),
-		ARRAY(SELECT name FROM %[1]s, pg_catalog.unnest($2::text[]) name
-			WHERE relation = $1 AND was IS NOT NULL AND became ? name GROUP BY name
-			HAVING bool_and(coalesce((became ->> name)::timestamp
-				BETWEEN $3::timestamp - interval '1s' AND now() AT TIME ZONE 'UTC' + interval '1s', false)))
-	FROM %[1]s WHERE relation = $1`
-
 // summarize reads what the undo table has. It needs no lock on the application's tables.
 func (s *saver) summarize(ctx context.Context, conn *pgx.Conn) error {
 	var batch pgx.Batch
-	for i, t := range s.Tables {
-		timeColumns := []string{}
-		for _, c := range t.Columns {
-			if strings.HasPrefix(c.Type, "timestamp") && strings.HasSuffix(c.Type, "zone") {
-				timeColumns = append(timeColumns, ops.UnquoteName(c.Name))
-			}
-		}
-
-		changes := &s.Tables[i].SavedChanges
-		batch.Queue(fmt.Sprintf(summarySQL, s.table), t.Name, timeColumns, s.StartedAt).QueryRow(connect.ScanInto(
-			&changes.Inserted, &changes.Deleted, &changes.Updated, &changes.UpdatedColumns, &changes.TimeColumns))
+	for i := range s.Tables {
+		s.Tables[i].QueueSummary(&batch, s.table.String())
 	}
 	return conn.SendBatch(ctx, &batch).Close()
 }

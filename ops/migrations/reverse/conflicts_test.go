@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dbbot/dbbot/ops/migrations/reverse"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -138,7 +138,7 @@ var conflicts = []struct{ name, sql, later, card, named, query, want string }{
 		name:  "the children of a row that cannot return stay out",
 		sql:   "DELETE FROM customers WHERE id IN (9, 10)",
 		later: "INSERT INTO customers (email) VALUES ('9@example.com')",
-		card:  "taken 1 customers",
+		card:  "taken 1 customers, orphans 3 orders",
 		named: "customers 9;orders 28;orders 48;orders 8",
 	},
 	{
@@ -184,7 +184,8 @@ func TestForeignKeyReturnsUncheckedIfARowWithoutItsParentMustStay(t *testing.T) 
 		s.write("DELETE FROM customers WHERE id = 10")
 		s.differingObject = "constraint orders_customer_id_fkey on orders"
 
-		if orphans := s.undo(nil).Orphans; len(orphans) != 1 || orphans[0].Rows != 3 || !orphans[0].IsDangling {
+		orphans := s.undo(nil).Rows.Named
+		if len(orphans) != 1 || orphans[0].Rows != 3 || orphans[0].Reason != saved.Dangling {
 			t.Errorf("%s: orphans = %+v, want three that keep their reference", sql, orphans)
 		}
 		clustertest.Exec(t, s.url, "DELETE FROM orders WHERE abs(customer_id) = 10",
@@ -199,9 +200,9 @@ func TestQueryShowsOldMigratedAndPresentValues(t *testing.T) {
 	s.migrate("ALTER TABLE parcels RENAME weight TO grams; UPDATE parcels SET grams = grams * 1000")
 	clustertest.Exec(t, s.url, "UPDATE parcels SET grams = 7 WHERE id = 2")
 
-	expectValues := func(counts []reverse.Count) {
+	expectValues := func(counts []saved.Count) {
 		t.Helper()
-		sql := fmt.Sprintf("SELECT string_agg(shown::text, ' ') FROM (%s) shown", reverse.JoinValueQueries(counts))
+		sql := fmt.Sprintf("SELECT string_agg(shown::text, ' ') FROM (%s) shown", saved.JoinValueQueries(counts))
 		got := clustertest.QueryText(t, s.url, sql)
 		if got != "(parcels,2,weight,2,2000,7)" || !slices.Equal(counts[0].Keys, []string{"2"}) {
 			t.Errorf("values = %s with the keys %q", got, counts[0].Keys)
@@ -209,10 +210,10 @@ func TestQueryShowsOldMigratedAndPresentValues(t *testing.T) {
 	}
 	since, err := s.readSince()
 	testkit.FailOnError(t, err)
-	expectValues(since.ListUnreturned())
+	expectValues(since.Rows.Named)
 
 	s.undo(nil)
-	expectValues(s.readUnreturned())
+	expectValues(s.readOutcome().Named)
 }
 
 func TestKeysThatMayNamePeopleAreOnlyCounted(t *testing.T) {
@@ -222,7 +223,8 @@ func TestKeysThatMayNamePeopleAreOnlyCounted(t *testing.T) {
 	s.migrate("UPDATE logins SET n = 0")
 	clustertest.Exec(t, s.url, "UPDATE logins SET n = 5")
 
-	if kept := s.undo(nil).Kept; len(kept) != 1 || kept[0].Keys != nil || strings.Contains(kept[0].ValuesSQL, "@") {
+	kept := s.undo(nil).Rows.ListStaying()
+	if len(kept) != 1 || kept[0].Keys != nil || strings.Contains(kept[0].ValuesSQL, "@") {
 		t.Errorf("kept = %+v, want one row without its key", kept)
 	}
 }

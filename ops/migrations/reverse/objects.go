@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops/pg/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/pg/connect"
 	"github.com/dbbot/dbbot/ops/pg/toolhistory"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 )
 
 //go:embed objects.sql
@@ -97,10 +98,15 @@ type objectFacts struct {
 	Numbers, ReferencedNumbers []int
 	IsPrimary, IsUnique        bool
 	OnDelete                   string // pg_constraint.confdeltype
+	ClearsOnUpdate, IsIndexed  bool   // see saved.ForeignKey
 
+	FunctionOID   uint32 // of a trigger
 	FiresOnUpdate bool
 	EnableSQL     string // of a trigger that fires: "ENABLE" or "ENABLE ALWAYS"
 }
+
+// nameTable returns the name of a table, or that of a column's table.
+func (o *object) nameTable() saved.TableName { return saved.TableName(o.Facts.Table) }
 
 // Reading has the objects of a database at one moment, by their keys.
 type Reading map[string]*object
@@ -256,6 +262,8 @@ func (r Reading) hasAncestor(o *object, matches func(key string) bool) bool {
 	}
 	return false
 }
+
+func (r Reading) findTable(name saved.TableName) *object { return r["TABLE "+string(name)] }
 
 func (r Reading) findSum(key string) string {
 	if o := r[key]; o != nil {

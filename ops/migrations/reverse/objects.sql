@@ -139,7 +139,9 @@ AS MATERIALIZED (
     CASE WHEN is_own THEN format('ALTER %s DROP CONSTRAINT %I', holder, conname) ELSE '' END,
     json_build_object('TableOID', conrelid::bigint, 'Numbers', conkey, 'IsPrimary', contype = 'p',
       'IsUnique', contype IN ('p', 'u'), 'ReferencedOID', confrelid::bigint, 'ReferencedNumbers', confkey,
-      'OnDelete', confdeltype, 'IsRequired', contype = 'n')
+      'OnDelete', confdeltype, 'ClearsOnUpdate', confupdtype IN ('n', 'd'), 'IsRequired', contype = 'n',
+      'IsIndexed', contype = 'f' AND EXISTS (
+        SELECT FROM pg_index WHERE indrelid = conrelid AND indpred IS NULL AND indkey[0] = ANY (conkey)))
   FROM pg_constraint c LEFT JOIN relations r ON r.oid = conrelid LEFT JOIN types t ON t.oid = contypid,
     LATERAL (SELECT coalesce(r.key, t.key) AS holder, conislocal AND conparentid = 0 AND contype <> 'n' AS is_own) o
   WHERE holder IS NOT NULL AND contype <> 't'
@@ -156,7 +158,7 @@ AS MATERIALIZED (
   UNION ALL SELECT t.tableoid, t.oid, 0, CASE tgparentid WHEN 0 THEN 'trigger' ELSE 'other' END,
     format('TRIGGER %I ON %s', tgname, r.name), r.key, quote_ident(tgname), NULL, NULL, NULL, pg_get_triggerdef(t.oid),
     CASE tgparentid WHEN 0 THEN pg_get_triggerdef(t.oid) ELSE '' END, CASE WHEN tgparentid <> 0 THEN '' END,
-    json_build_object('TableOID', tgrelid::bigint, 'FiresOnUpdate', tgtype & 16 > 0,
+    json_build_object('TableOID', tgrelid::bigint, 'FiresOnUpdate', tgtype & 16 > 0, 'FunctionOID', tgfoid::bigint,
       'EnableSQL', CASE tgenabled WHEN 'O' THEN 'ENABLE' WHEN 'A' THEN 'ENABLE ALWAYS' END)
   FROM pg_trigger t JOIN relations r ON r.oid = tgrelid WHERE NOT tgisinternal
 

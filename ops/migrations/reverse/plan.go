@@ -9,6 +9,7 @@ import (
 	"github.com/dbbot/dbbot/ops/pg/effects"
 	"github.com/dbbot/dbbot/ops/pg/script"
 	"github.com/dbbot/dbbot/ops/pg/sqltree"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 )
 
 // This file decides which values a file must save, and refuses the files whose values could not return.
@@ -105,10 +106,10 @@ func listAdditions(file File) (additions []Addition) {
 	for _, o := range file.After.list(func(o *object) bool { return earlier[o.ID] == nil }) {
 		switch {
 		case o.Facts.HasRows:
-			additions = append(additions, Addition{Table: o.Facts.Table})
+			additions = append(additions, Addition{Table: o.nameTable()})
 		case o.Kind == kindColumn && !o.Facts.IsGenerated && earlier[file.After[o.Parent].ID] != nil:
 			key := chooseKey(file.After, file.After[o.Parent], nil)
-			additions = append(additions, Addition{Table: o.Facts.Table, Column: o.Name, Key: key.columns})
+			additions = append(additions, Addition{Table: o.nameTable(), Column: o.Name, Key: key.columns})
 		}
 	}
 	return additions
@@ -121,12 +122,12 @@ func (r *Reverse) planTable(writes fileWrites, table, after *object, losesColumn
 		return r.addTable(writes, table, isWritten, byCopy)
 	}
 
-	names := []string{table.Facts.Table, after.Facts.Table}
+	names := []saved.TableName{table.nameTable(), after.nameTable()}
 	isRewritten := after.Facts.FileNode != table.Facts.FileNode
 	isWritten = isWritten || isRewritten
 	isFilled := isWritten && writes.isFilled(names...)
 	if isFilled {
-		r.FilledTables = append(r.FilledTables, table.Facts.Table)
+		r.FilledTables = append(r.FilledTables, table.nameTable())
 		isWritten = slices.ContainsFunc(writes.all, func(e effects.Effect) bool {
 			return writes.changesOldValues(e) && isOfTable(e, names...)
 		})
@@ -142,6 +143,6 @@ func (r *Reverse) planTable(writes fileWrites, table, after *object, losesColumn
 }
 
 // findNameAfter returns the name that a surviving table has after the file.
-func (f File) findNameAfter(name string) string {
-	return f.After.mapByID()[f.Before["TABLE "+name].ID].Facts.Table
+func (f File) findNameAfter(name saved.TableName) saved.TableName {
+	return f.After.mapByID()[f.Before.findTable(name).ID].nameTable()
 }

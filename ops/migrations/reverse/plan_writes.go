@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/ops/pg/effects"
 	"github.com/dbbot/dbbot/ops/pg/script"
 	"github.com/dbbot/dbbot/ops/pg/sqltree"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 )
 
 // This file reads from the text of a file how its writes can be saved. It goes by names without schemas, so the proof
@@ -50,9 +51,9 @@ func (f fileWrites) runsUnreadCode(e effects.Effect) bool {
 	return e.Is(effects.Unknown) || (e.Is(effects.Call) && slices.Contains(f.functions, e.Name))
 }
 
-func isOfTable(e effects.Effect, names ...string) bool {
+func isOfTable(e effects.Effect, names ...saved.TableName) bool {
 	suffix := "." + sqltree.QuoteIdentifier(e.Table.GetRelname())
-	isSame := func(name string) bool { return strings.HasSuffix(name, suffix) }
+	isSame := func(name saved.TableName) bool { return strings.HasSuffix(string(name), suffix) }
 	return e.Table != nil && slices.ContainsFunc(names, isSame)
 }
 
@@ -91,7 +92,7 @@ func (f fileWrites) needsCopy(e effects.Effect) bool {
 
 // isFilled reports whether the updates of a table's new columns need no saving. They hide other writes from the
 // saver. So the table must get no rows, and the lock of the new column must precede its other changes.
-func (f fileWrites) isFilled(names ...string) bool {
+func (f fileWrites) isFilled(names ...saved.TableName) bool {
 	hasNewColumn := false
 	for _, e := range ops.Filter(f.all, func(e effects.Effect) bool { return isOfTable(e, names...) }) {
 		if e.Is(effects.Insert) || (f.changesOldValues(e) && !hasNewColumn) {
@@ -103,7 +104,7 @@ func (f fileWrites) isFilled(names ...string) bool {
 }
 
 // mustCopy reports whether a written table needs a copy, because more than plain statements may change its rows.
-func (f fileWrites) mustCopy(names ...string) bool {
+func (f fileWrites) mustCopy(names ...saved.TableName) bool {
 	own := ops.Filter(f.all, func(e effects.Effect) bool { return e.WritesRows() && isOfTable(e, names...) })
 	if len(own) > 0 {
 		return slices.ContainsFunc(own, func(e effects.Effect) bool {
@@ -121,7 +122,7 @@ func (f fileWrites) mustCopy(names ...string) bool {
 }
 
 // listSavedStatements returns the plain updates and deletions, except for those that need no saving.
-func (f fileWrites) listSavedStatements(filledTables []string) (statements []int) {
+func (f fileWrites) listSavedStatements(filledTables []saved.TableName) (statements []int) {
 	for i := range f.Script.Statements {
 		write, isPlain := f.findPlainWrite(i)
 		if !isPlain || write.Is(effects.Insert) || f.isAddition(effects.Effect{Table: write.Table}) {
@@ -145,7 +146,7 @@ func (f fileWrites) skipUnassignedColumns(t *SavedTable) {
 	}
 
 	for i, c := range t.Columns {
-		mayCascade := slices.ContainsFunc(t.ForeignKeys, func(key ForeignKey) bool {
+		mayCascade := slices.ContainsFunc(t.ForeignKeys, func(key saved.ForeignKey) bool {
 			return slices.Contains(key.Columns, c.Name)
 		})
 		t.Columns[i].IsSkipped = !c.IsKey && !mayCascade && !isAssigned[ops.UnquoteName(c.Name)]
@@ -155,14 +156,14 @@ func (f fileWrites) skipUnassignedColumns(t *SavedTable) {
 // listAssignments returns the surviving columns of each statement that sets several.
 func (f fileWrites) listAssignments(t SavedTable) (assignments [][]string) {
 	for i := range f.Script.Statements {
-		isAssigned := func(c SavedColumn) bool {
+		isAssigned := func(c saved.Column) bool {
 			return slices.ContainsFunc(f.byStatement[i], func(e effects.Effect) bool {
 				isOfColumn := e.Name == ops.UnquoteName(c.Name) || e.Name == ops.UnquoteName(c.NameAfter)
 				return e.Is(effects.Update) && isOfColumn && isOfTable(e, t.Name, t.NameAfter)
 			})
 		}
 
-		columns := ops.Map(ops.Filter(t.listSurvivingColumns(), isAssigned), getNameBefore)
+		columns := ops.Map(ops.Filter(t.ListSurvivingColumns(), isAssigned), getNameBefore)
 		isKnown := slices.ContainsFunc(assignments, func(known []string) bool { return slices.Equal(known, columns) })
 		if len(columns) > 1 && !isKnown {
 			assignments = append(assignments, columns)
@@ -170,6 +171,40 @@ func (f fileWrites) listAssignments(t SavedTable) (assignments [][]string) {
 	}
 	return assignments
 }
+
+// mayAssign is false for a column that only a trigger can change. It ignores the table, which may be a partition.
+func (f fileWrites) mayAssign(c saved.Column) bool {
+	return slices.ContainsFunc(f.all, func(e effects.Effect) bool {
+		isOfColumn := e.Name == "" || e.Name == ops.UnquoteName(c.Name) || e.Name == ops.UnquoteName(c.NameAfter)
+		return f.runsUnreadCode(e) || (e.Is(effects.Update) && isOfColumn)
+	})
+}
+
+func (f fileWrites) mayWriteDirectly(t SavedTable) bool {
+	return slices.ContainsFunc(f.all, func(e effects.Effect) bool {
+		return f.runsUnreadCode(e) || (e.WritesRows() && isOfTable(e, t.Name, t.NameAfter))
+	})
+}
+
+// listConvertedColumns returns the surviving columns that a statement computes from their own values.
+func (f fileWrites) listConvertedColumns(t SavedTable) []string {
+	var key, converted []string
+	for _, c := range t.ListKey() {
+		key = append(key, ops.UnquoteName(c.Name), ops.UnquoteName(c.NameAfter))
+	}
+	for _, statement := range listExecuted(f.Script) {
+		update := statement.Node.GetUpdateStmt()
+		if isOfTable(effects.Effect{Table: update.GetRelation()}, t.Name, t.NameAfter) {
+			converted = append(converted, saved.ListConvertedColumns(update, key)...)
+		}
+	}
+
+	return ops.Map(ops.Filter(t.ListSurvivingColumns(), func(c saved.Column) bool {
+		return ops.ContainsAny(converted, []string{ops.UnquoteName(c.Name), ops.UnquoteName(c.NameAfter)})
+	}), getNameBefore)
+}
+
+func getNameBefore(c saved.Column) string { return c.Name }
 
 // findFirstDrop returns the first statement that may drop values, or change a name or a setting.
 func (f fileWrites) findFirstDrop() int {

@@ -83,7 +83,8 @@ func (r *Reverse) listSavedColumns() map[string][]string {
 	columns := map[string][]string{}
 	for _, t := range r.Tables {
 		for _, c := range ops.Filter(t.Columns, t.copiesColumn) {
-			columns[t.Name] = append(columns[t.Name], ops.UnquoteName(c.Name))
+			name := string(t.Name)
+			columns[name] = append(columns[name], ops.UnquoteName(c.Name))
 		}
 	}
 	return columns

@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/pg/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 )
 
 // ErrFileFailed is a cause of the error if the file itself has failed in a proof.
@@ -117,7 +118,7 @@ func (p *proof) compareRows(ctx context.Context) error {
 	after, err := queryScript(ctx, p.conn, checksumsSQL)
 	for i, t := range r.Tables {
 		if name := fmt.Sprint("checksum_", i); err == nil && before[name] != after[name] {
-			return newReason("Its reverse did not return the values of %s in the rehearsal.", describeName(t.Name))
+			return newReason("Its reverse did not return the values of %s in the rehearsal.", t.Name.Describe())
 		}
 	}
 	return err
@@ -140,11 +141,11 @@ func (p *proof) omitForeignKeys(ctx context.Context, r *Reverse) error {
 		return !addsForeignKey(sql) && !strings.HasPrefix(sql, "COMMENT ON CONSTRAINT ")
 	})
 	for i, t := range r.Tables {
-		r.Tables[i].ForeignKeys = ops.Filter(t.ForeignKeys, func(key ForeignKey) bool { return !key.ReturnsLast })
+		r.Tables[i].ForeignKeys = ops.Filter(t.ForeignKeys, func(key saved.ForeignKey) bool { return !key.ReturnsLast })
 	}
 
 	written := slices.Concat(ops.Map(r.Tables, getName), r.FilledTables)
-	arraySQL := "ARRAY[" + joinMapped(written, ", ", ops.QuoteLiteral) + "]::text[]"
+	arraySQL := "ARRAY[" + joinMapped(written, ", ", saved.TableName.FormatLiteral) + "]::text[]"
 	return connect.ExecScript(ctx, p.conn, fmt.Sprintf(omitForeignKeysSQL, arraySQL))
 }
 
@@ -209,7 +210,7 @@ const runDeferredSQL = "SET CONSTRAINTS ALL IMMEDIATE"
 func (r *Reverse) listChecksumQueries() (queries []string) {
 	const checksumSQL = "SELECT (count(*), sum(hashtextextended(ROW(%s)::text, 0))) AS checksum_%d FROM ONLY %s t"
 	for i, t := range r.Tables {
-		columns := joinMapped(t.Columns, ", ", func(c SavedColumn) string { return "t." + c.Name })
+		columns := joinMapped(t.Columns, ", ", func(c saved.Column) string { return "t." + c.Name })
 		queries = append(queries, fmt.Sprintf(checksumSQL, columns, i, t.Name))
 	}
 	return queries

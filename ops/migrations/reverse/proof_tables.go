@@ -6,6 +6,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/rows/fix"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 )
 
 // A proof may lack the rows that would show a cascade or a trigger. So it first asks the catalogue what each plain
@@ -54,9 +55,9 @@ func (p *proof) readTableNames(ctx context.Context) (map[uint32]tableWrites, err
 
 // saveWrittenTables skips the tables that the file has created, which names lacks.
 func (p *proof) saveWrittenTables(statement int, written fix.WrittenTables, names map[uint32]tableWrites) error {
-	listNames := func(oids []uint32) []string {
-		all := ops.Map(oids, func(oid uint32) string { return names[oid].Name })
-		return ops.Filter(all, func(name string) bool { return p.file.Before["TABLE "+name] != nil })
+	listNames := func(oids []uint32) []saved.TableName {
+		all := ops.Map(oids, func(oid uint32) saved.TableName { return names[oid].Name })
+		return ops.Filter(all, func(name saved.TableName) bool { return p.file.Before.findTable(name) != nil })
 	}
 	found := listNames(written.Found)
 	hidden := listNames(written.Hidden)
@@ -92,15 +93,15 @@ func (p *proof) saveWrittenTables(statement int, written fix.WrittenTables, name
 	return nil
 }
 
-func (p *proof) isPlanned(name string) bool {
+func (p *proof) isPlanned(name saved.TableName) bool {
 	return slices.Contains(ops.Map(p.reverse.Tables, getName), name) || slices.Contains(p.reverse.FilledTables, name)
 }
 
 // saveTable plans to save the writes to a table. One that has a copy keeps it.
-func (p *proof) saveTable(name string, method savingMethod) error {
-	table := p.file.Before["TABLE "+name]
+func (p *proof) saveTable(name saved.TableName, method savingMethod) error {
+	table := p.file.Before.findTable(name)
 	if table == nil {
-		return newReason("It writes rows of %s, which dbbot cannot save.", describeName(name))
+		return newReason("It writes rows of %s, which dbbot cannot save.", name.Describe())
 	}
 
 	r := p.reverse

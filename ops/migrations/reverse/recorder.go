@@ -61,7 +61,7 @@ type Recorder struct {
 type attemptTimes struct {
 	startedAt, statementStartedAt time.Time
 	total                         time.Duration
-	byTable                       map[string]time.Duration // of the statements that change a table, with their saving
+	byTable                       map[saved.TableName]time.Duration // of its statements, with their saving
 }
 
 func (a attemptTimes) forbidsLateCopy(t SavedTable) bool {
@@ -102,6 +102,9 @@ func (r *Recorder) BeforeFile(ctx context.Context, conn *pgx.Conn, history toolh
 	if r.before, r.failure = r.readUnlockedSums(ctx, conn); r.failure == nil {
 		r.failure = explainDifference(r.findDifference(r.before, r.Before, nil))
 	}
+	if r.failure == nil && len(r.Rules) > 0 { // BeginSaving renews it, if the file is one transaction
+		r.failure = conn.QueryRow(ctx, connect.MarkOwnQuery("SELECT "+saved.SnapshotSQL)).Scan(&r.Snapshot)
+	}
 	return r.keepPromise(ctx, !r.savesValues())
 }
 
@@ -133,7 +136,7 @@ func (r *Recorder) BeginSaving(ctx context.Context, tx *pgx.Conn, resetSQL strin
 	}
 	err := r.runUnderSavepoint(ctx, tx, resetSQL, r.begin)
 	r.isSaving = err == nil && r.failure == nil
-	r.times = attemptTimes{startedAt: time.Now(), byTable: map[string]time.Duration{}}
+	r.times = attemptTimes{startedAt: time.Now(), byTable: map[saved.TableName]time.Duration{}}
 	return cmp.Or(err, r.keepPromise(ctx, false))
 }
 
@@ -199,7 +202,7 @@ func (r *Recorder) ListTablesToLock() []string {
 	if r.failure != nil {
 		return nil
 	}
-	return ops.Map(r.ListCopiedTables(), getName)
+	return ops.Map(r.ListCopiedTables(), formatName)
 }
 
 // SkipSaving lets the file run without an undo, because other sessions hold its tables.

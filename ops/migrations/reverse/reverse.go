@@ -6,8 +6,8 @@
 //  3. In the real run, a Recorder checks that the database changes as the copy did (recorder.go), and saves the values
 //     in the file's own transaction: the rows of each plain statement, or else whole tables (save.go). The result is
 //     stored for a week (store.go).
-//  4. An undo reads what has happened since (since.go), and runs the reverse with its values (values.go). The rows that
-//     could not return stay saved, and are named (unreturned.go).
+//  4. An undo forecasts what the writes since then mean (since.go), and runs the reverse with its values (values.go).
+//     Under its locks, it looks at those writes again (undo_observer.go). Package saved has the rule for each row.
 package reverse
 
 import (
@@ -23,6 +23,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/pg/script"
 	"github.com/dbbot/dbbot/ops/pg/toolhistory"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 )
 
 const (
@@ -42,12 +43,15 @@ type Reverse struct {
 	Sequences []SavedSequence
 	Additions []Addition
 
+	Rules       []ChangedRule                         `json:",omitempty"`
+	DroppedKeys map[saved.TableName][]saved.UniqueKey `json:",omitempty"` // the rows of newer files must fit them
+
 	ReplacesEnum bool // prepared statements that return the type then fail
 
-	FilledTables    []string // the updates of their new columns are not saved
-	MayWrite        bool     // the transaction must show that the file has written nothing else
-	SavedStatements []int    // the saver finds their rows just before they run
-	FirstDrop       int      // until this statement, all tables keep their columns and names
+	FilledTables    []saved.TableName // the updates of their new columns are not saved
+	MayWrite        bool              // the transaction must show that the file has written nothing else
+	SavedStatements []int             // the saver finds their rows just before they run
+	FirstDrop       int               // until this statement, all tables keep their columns and names
 
 	// The rehearsal sets these.
 	SavedRows     int           // that the saved statements would have changed then
@@ -67,14 +71,17 @@ type Reverse struct {
 	TransactionID string // of the file; empty if it had several transactions
 	StartedAt     string // that transaction, in UTC; empty in the reverses of 0.19
 
+	Snapshot saved.Snapshot `json:",omitempty"` // from just before the file; empty in the reverses up to 0.20
+
 	HasUnloggedRows bool `json:",omitempty"` // UndoTable is empty only if a crash or a failover has lost them
 }
 
 // Addition is a new table or column, whose values the reverse drops. It has the names from after the file.
 type Addition struct {
-	Table, Column string
-	Key           []string // of a column's table; may be empty
-	IsUnwritten   bool     // the file writes no row of that table
+	Table       saved.TableName
+	Column      string
+	Key         []string // of a column's table; may be empty
+	IsUnwritten bool     // the file writes no row of that table
 
 	// These describe the values that the file has written. Without a checksum, they are not known.
 	Rows     int64
@@ -142,6 +149,8 @@ func Prepare(
 		return nil, newReason("Its reverse would have more than %v of SQL.", ops.Bytes(maxSQLBytes))
 	}
 
+	r.Rules = listChangedRules(file)
+	r.DroppedKeys = r.listDroppedKeys(file)
 	r.completeTables(file)
 	return r, nil
 }
@@ -153,6 +162,7 @@ func (r *Reverse) completeTables(file File) {
 		r.Tables[i].markReturningRules(r.CreatedKeys)
 	}
 	r.Tables = sortParentsFirst(r.Tables)
+	r.markDerivedTables(readWrites(file))
 	r.markUnwrittenAdditions(file)
 	r.Before = r.selectSums(file.Before)
 	r.After = r.selectSums(file.After)
@@ -192,7 +202,7 @@ func (r *Reverse) selectSums(reading Reading) map[string]string {
 		isCreated[key] = true
 	}
 	for key, o := range reading {
-		isSaved := func(t SavedTable) bool { return o.Parent == "TABLE "+t.Name }
+		isSaved := func(t SavedTable) bool { return o.Parent == "TABLE "+string(t.Name) }
 		affectsValues := (o.Kind == kindColumn || o.Kind == kindTrigger) && slices.ContainsFunc(r.Tables, isSaved)
 		if affectsValues || reading.hasAncestor(o, func(key string) bool { return isCreated[key] }) {
 			sums[key] = o.Sum
@@ -240,7 +250,9 @@ func (r *Reverse) formatSQL(values, afterLast []string) string {
 	if slices.ContainsFunc(r.CreatedKeys, createsFunction) {
 		statements = slices.Insert(statements, 0, skipBodiesSQL)
 	}
-	addsToStorage := func(t SavedTable) bool { return strings.HasPrefix(t.Name, "storage.") && t.Inserted > 0 }
+	addsToStorage := func(t SavedTable) bool {
+		return strings.HasPrefix(t.Name.FormatKey(), "storage.") && t.Inserted > 0
+	}
 	if slices.ContainsFunc(r.Tables, addsToStorage) {
 		statements = slices.Insert(statements, 0, allowStorageDeletionSQL)
 	}

@@ -42,7 +42,7 @@ type saver struct {
 
 // tableWrites is a value of writesSQL.
 type tableWrites struct {
-	Name                      string
+	Name                      saved.TableName
 	Inserts, Deletes, Updates int64
 	FileNode                  int64
 }
@@ -54,7 +54,9 @@ const writesSQL = `SELECT /* dbbot */ coalesce(json_object_agg(oid, json_build_o
 		current_setting('track_counts') AS is_counted
 	FROM pg_class WHERE relkind = 'r' AND relpersistence <> 't' AND (oid >= 16384 OR relname = 'pg_largeobject')`
 
-func getName(t SavedTable) string { return t.Name }
+func getName(t SavedTable) saved.TableName { return t.Name }
+
+func formatName(t SavedTable) string { return string(t.Name) }
 
 // ListCopiedTables returns the tables that the saving locks.
 func (r *Reverse) ListCopiedTables() []SavedTable { return ops.Filter(r.Tables, SavedTable.IsCopied) }
@@ -100,7 +102,8 @@ func (s *saver) begin(ctx context.Context, tx *pgx.Conn) error {
 			statements = append(statements, s.buildEmptyCopySQL(t, i)...)
 		}
 	}
-	const transactionSQL = "SELECT /* dbbot */ pg_current_xact_id()::xid AS transaction_id, now()::timestamp AS start"
+	const transactionSQL = "SELECT /* dbbot */ pg_current_xact_id()::xid AS transaction_id, " +
+		"now()::timestamp AS start, " + saved.SnapshotSQL + " AS snapshot"
 	values, err := queryScript(ctx, tx, append(statements, transactionSQL, writesSQL))
 	if err != nil {
 		return err
@@ -111,6 +114,7 @@ func (s *saver) begin(ctx context.Context, tx *pgx.Conn) error {
 
 	s.TransactionID = values["transaction_id"]
 	s.StartedAt = values["start"]
+	s.Snapshot = saved.Snapshot(values["snapshot"])
 	s.savedWrites = map[uint32]int64{}
 	s.writesBefore = nil
 	return json.Unmarshal([]byte(values["writes"]), &s.writesBefore)
@@ -129,7 +133,7 @@ func (r *Reverse) checkTables(ctx context.Context, database connect.Reader) erro
 
 	var sizes []int64
 	var hidden string
-	if err := database.QueryRow(ctx, tablesSQL, ops.Map(r.Tables, getName)).Scan(&sizes, &hidden); err != nil {
+	if err := database.QueryRow(ctx, tablesSQL, ops.Map(r.Tables, formatName)).Scan(&sizes, &hidden); err != nil {
 		return err
 	}
 	if hidden != "" {
@@ -140,7 +144,7 @@ func (r *Reverse) checkTables(ctx context.Context, database connect.Reader) erro
 		r.Tables[i].Bytes = sizes[i]
 		if t.MayGetRows && !t.IsCopied() && sizes[i] > maxSearchedBytes {
 			return newReason("It adds rows to %s, which has %v, and dbbot searches up to %v for new rows.",
-				describeName(t.Name), ops.Bytes(sizes[i]), ops.Bytes(maxSearchedBytes))
+				t.Name.Describe(), ops.Bytes(sizes[i]), ops.Bytes(maxSearchedBytes))
 		}
 	}
 	return checkCopiedBytes(r.ListCopiedTables())
@@ -174,7 +178,7 @@ func FormatRowLimit() string { return ops.GroupThousands(relation.MaxRows) + " r
 
 // DescribeTables names the tables for a sentence.
 func DescribeTables(tables []SavedTable) string {
-	names := ops.Map(tables, func(t SavedTable) string { return describeName(t.Name) })
+	names := ops.Map(tables, func(t SavedTable) string { return t.Name.Describe() })
 	slices.Sort(names)
 	names = slices.Compact(names)
 	return ops.JoinNames(names, len(names))
@@ -186,13 +190,14 @@ func (s *saver) copyTables(ctx context.Context, tx *pgx.Conn) error {
 	statements := []string{connect.TransactionSettingsSQL(textSettings)}
 	for _, t := range s.ListCopiedTables() {
 		if t.BlocksReads {
-			statements = append(statements, "LOCK TABLE ONLY "+t.Name+" IN ACCESS EXCLUSIVE MODE")
+			statements = append(statements, "LOCK TABLE ONLY "+string(t.Name)+" IN ACCESS EXCLUSIVE MODE")
 		}
 	}
 	for _, t := range s.ListCopiedTables() {
 		if !t.BlocksReads {
 			statements = append(statements,
-				"SET LOCAL lock_timeout = '"+addedLockTimeout+"'", "LOCK TABLE ONLY "+t.Name+" IN EXCLUSIVE MODE")
+				"SET LOCAL lock_timeout = '"+addedLockTimeout+"'",
+				"LOCK TABLE ONLY "+string(t.Name)+" IN EXCLUSIVE MODE")
 		}
 	}
 
@@ -234,25 +239,25 @@ func buildCopySQL(t SavedTable, index int) string {
 
 // buildRowsSQL selects the columns of a copy. A copy of some rows also has the typed key, to find them in the index.
 func (s SavedTable) buildRowsSQL() string {
-	columns := joinMapped(ops.Filter(s.Columns, s.copiesColumn), "", func(c SavedColumn) string {
+	columns := joinMapped(ops.Filter(s.Columns, s.copiesColumn), "", func(c saved.Column) string {
 		return ", " + buildTextSQL(c.Name) + " AS " + c.Name
 	})
 	if !s.IsCopied() {
-		columns += joinMapped(s.listKey(), "", func(c SavedColumn) string {
+		columns += joinMapped(s.ListKey(), "", func(c saved.Column) string {
 			return ", t." + c.Name + " AS " + s.buildKeyName(c)
 		})
 	}
-	return "SELECT t.xmin AS dbbot_version" + columns + " FROM ONLY " + s.Name + " t"
+	return "SELECT t.xmin AS dbbot_version" + columns + " FROM ONLY " + string(s.Name) + " t"
 }
 
-func (s SavedTable) copiesColumn(c SavedColumn) bool {
+func (s SavedTable) copiesColumn(c saved.Column) bool {
 	if s.IsCopied() {
 		return s.IsWritten || c.IsKey || c.NameAfter == ""
 	}
 	return !c.IsSkipped
 }
 
-func (s SavedTable) buildKeyName(c SavedColumn) string {
+func (s SavedTable) buildKeyName(c saved.Column) string {
 	return fmt.Sprint("dbbot_key_", slices.Index(s.Columns, c))
 }
 
@@ -280,7 +285,7 @@ func (s *saver) buildEmptyCopySQL(t SavedTable, index int) []string {
 	name := buildCopyName(index)
 	return []string{
 		buildCopySQL(t, index) + " WITH NO DATA",
-		"CREATE UNIQUE INDEX ON " + name + " (" + joinMapped(t.listKey(), ", ", t.buildKeyName) + ")",
+		"CREATE UNIQUE INDEX ON " + name + " (" + joinMapped(t.ListKey(), ", ", t.buildKeyName) + ")",
 		fmt.Sprintf(functionSQL, name, settings, t.buildRowsSQL(), isOldSQL),
 	}
 }

@@ -29,6 +29,7 @@ import (
 	"github.com/dbbot/dbbot/ops/pg/clients"
 	"github.com/dbbot/dbbot/ops/pg/script"
 	"github.com/dbbot/dbbot/ops/rows/relation"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
@@ -53,9 +54,13 @@ type shop struct {
 
 	onPhase     func(phase string)
 	afterSaving func() // the rows of a statement; may be nil
+	takeBackup  func() // before an undo that destroys values; may be nil
 	earlierWait apply.Wait
 
 	rehearsesUndo   bool
+	undoRun         reverse.UndoRun
+	undoObservers   []*reverse.UndoObserver
+	mayDiffer       bool   // in any object
 	differingObject string // that the check after an undo should find
 }
 
@@ -224,11 +229,12 @@ func (s *shop) undo(values map[string]string) reverse.LaterWrites {
 	s.t.Helper()
 	since, err := s.readSince()
 	testkit.FailOnError(s.t, err)
-	choices := reverse.Choices{Values: values, AppliesDeletions: len(since.Orphans) > 0}
+	choices := reverse.Choices{Values: values, AppliesDeletions: since.Rows.MayLackParents()}
 
 	var reversed []planner.Migration
 	for i, recorded := range s.listReversesNewestFirst() {
 		m := s.upSteps[len(s.upSteps)-1-i].Migration
+		choices.Older = s.listReversesNewestFirst()[i+1:]
 		m.Down = planner.NewGeneratedFile(m.Name, recorded.FormatSQL(choices), "")
 		s.t.Log(string(m.Down.SQL))
 		reversed = append(reversed, m)
@@ -245,30 +251,52 @@ func (s *shop) undo(values map[string]string) reverse.LaterWrites {
 			s.t.Errorf("the rehearsal of the undo failed: %+v", trace.Failure)
 		}
 	}
-	testkit.FailOnError(s.t, s.runSteps(apply.ParseSteps(steps)))
+	testkit.FailOnError(s.t, s.runSteps(s.observeUndo(apply.ParseSteps(steps), since)))
 
 	var object string
 	read := reverse.FindRemainingDifference(s.recorders[0].History(), s.listReversesNewestFirst())
 	_, err = s.service.RunReadOnly(s.t.Context(), "shop", relation.StoreResult(&object, read))
-	if err != nil || object != s.differingObject {
+	if err != nil || (object != s.differingObject && !s.mayDiffer) {
 		s.t.Errorf("the check after the undo found %q, %v", object, err)
 	}
 	return since
 }
 
-// readUnreturned returns the rows that the last undo has left out.
-func (s *shop) readUnreturned() (counts []reverse.Count) {
+func (s *shop) observeUndo(steps []apply.PreparedStep, since reverse.LaterWrites) []apply.PreparedStep {
 	s.t.Helper()
-	read := reverse.ReadUnreturnedRows(s.listReversesNewestFirst())
-	_, err := s.service.RunReadOnly(s.t.Context(), "shop", relation.StoreResult(&counts, read))
+	s.undoRun = reverse.UndoRun{
+		Request:        int64(s.requests + 1),
+		RequestedAt:    time.Now(),
+		Reverses:       s.listReversesNewestFirst(),
+		DestroysValues: len(since.Destroyed) > 0,
+	}
+	prepare := relation.StoreResult(&s.undoObservers, s.undoRun.PrepareObservers)
+	_, err := s.service.RunReadOnly(s.t.Context(), "shop", prepare)
 	testkit.FailOnError(s.t, err)
-	return counts
+
+	if s.undoRun.DestroysValues && s.takeBackup != nil {
+		s.takeBackup()
+	}
+	for i := range steps {
+		s.undoObservers[i].WatchScript(steps[i].Script)
+		steps[i].Observer = s.undoObservers[i]
+	}
+	return steps
+}
+
+// readOutcome returns what the last undo has done.
+func (s *shop) readOutcome() (outcome saved.Outcome) {
+	s.t.Helper()
+	read := s.undoRun.ReadOutcome(len(s.undoObservers), s.undoObservers)
+	_, err := s.service.RunReadOnly(s.t.Context(), "shop", relation.StoreResult(&outcome, read))
+	testkit.FailOnError(s.t, err)
+	return outcome
 }
 
 // listUnreturnedKeys returns all those rows as "orders 7", from the query that people can run.
 func (s *shop) listUnreturnedKeys() []string {
 	s.t.Helper()
-	sql := reverse.JoinValueQueries(s.readUnreturned())
+	sql := saved.JoinValueQueries(s.readOutcome().Named)
 	if sql == "" {
 		return nil
 	}

@@ -48,8 +48,8 @@ func TestLimitCountsTheChangeAndNotTheTable(t *testing.T) {
 	} {
 		s.migrate(sql)
 		s.undo(nil)
-		if got := clustertest.QueryText(t, s.url, checksumSQL); got != want || len(s.readUnreturned()) > 0 {
-			t.Fatalf("%s: checksum = %s, want %s. Unreturned: %+v", sql, got, want, s.readUnreturned())
+		if got := clustertest.QueryText(t, s.url, checksumSQL); got != want || len(s.readOutcome().Named) > 0 {
+			t.Fatalf("%s: checksum = %s, want %s. Unreturned: %+v", sql, got, want, s.readOutcome().Named)
 		}
 		s.removeFiles()
 	}

@@ -104,3 +104,27 @@ func TestReverseOfVersion19ReturnsItsValues(t *testing.T) {
 	}
 	s.expectTwin()
 }
+
+// Version 0.20 chose the times of the last edit by their values, and stored none of these fields.
+var fieldsAfterVersion20 = regexp.MustCompile(
+	`"(Rules|DroppedKeys|Snapshot|IsDerived|Converted|IsUnassigned|ClearsOnUpdate|IsIndexed|OperatorSchemas?)":`)
+
+func TestReverseOfVersion20ReturnsItsValues(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, "")
+	s.migrate(`UPDATE orders SET total = total * 2, placed_at = now(); DELETE FROM customers WHERE id = 20;
+		INSERT INTO customers (id, email) VALUES (50, 'new'); ALTER TABLE customers ALTER is_blocked SET DEFAULT true`)
+
+	stored := s.listReversesNewestFirst()[0]
+	encoded, err := json.Marshal(stored)
+	testkit.FailOnError(t, err)
+	older := fieldsAfterVersion20.ReplaceAllString(string(encoded), `"unknown":`)
+	older = strings.ReplaceAll(older, `"UpdatedColumns":`, `"TimeColumns":["placed_at"],"UpdatedColumns":`)
+	*stored = reverse.Reverse{}
+	testkit.FailOnError(t, json.Unmarshal([]byte(older), stored))
+
+	if got := describeSince(s.undo(nil)); got != "" {
+		t.Errorf("counted %q, want nothing", got)
+	}
+	s.expectTwin()
+}

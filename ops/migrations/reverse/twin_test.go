@@ -111,7 +111,8 @@ var conflictingChanges = []string{
 	"INSERT INTO customers (id, email) VALUES (900 + %[1]d, 'seed')",
 	"ALTER TABLE orders DROP details",
 	"ALTER TABLE notes DROP reply_to",
-	"ALTER TABLE labels DROP CONSTRAINT labels_name_key; DELETE FROM labels WHERE id <= %[1]d",
+	"ALTER TABLE labels DROP CONSTRAINT labels_name_key",
+	"DELETE FROM labels WHERE id <= %[1]d",
 	`CREATE TABLE tags (customer_id int, name text);
 		INSERT INTO tags SELECT id, unnest(tags) FROM customers; ALTER TABLE customers DROP tags`,
 }
@@ -158,12 +159,6 @@ func TestEachRowEndsAsInTheTwinOrIsNamed(t *testing.T) {
 
 		since := s.undo(nil)
 		named := append(s.listUnreturnedKeys(), "customers 1000", "customers 1001", "labels 1000") // not in the twin
-		hadNoCascade := strings.Contains(strings.Join(files, ""), "reply_to")
-		for id := 1; id < 5; id++ {
-			if hadNoCascade && slices.Contains(named, fmt.Sprint("notes ", id)) {
-				named = append(named, fmt.Sprint("notes ", id+1)) // the twin has deleted the reply with its named note
-			}
-		}
 		for line := range s.compareWithTwin() {
 			row := strings.Join(append(rowLine.FindStringSubmatch(line), "", "", "")[1:3], " ")
 			isWarnedOf := len(since.Removed) > 0 && slices.ContainsFunc(writes, func(write string) bool {

@@ -15,22 +15,32 @@ import (
 
 func describeSince(since reverse.LaterWrites) string {
 	var parts []string
-	add := func(label string, counts []reverse.Count) {
+	add := func(label string, counts []saved.Count) {
 		for _, c := range counts {
 			rows := fmt.Sprint(c.Rows)
 			if c.IsUnknown {
 				rows = "unknown"
 			}
-			parts = append(parts, strings.TrimSpace(fmt.Sprint(label, " ", rows, " ", c.Table, " ", c.Column)))
+			parts = append(parts,
+				strings.TrimSpace(fmt.Sprint(label, " ", rows, " ", c.Table.Describe(), " ", c.Column)))
 		}
 	}
 	add("destroyed", since.Destroyed)
 	add("removed", since.Removed)
-	add("kept", since.Kept)
-	add("taken", since.Taken)
-	add("new", since.NewRows)
-	add("orphans", since.Orphans)
+	add("kept", mergeCounts(since.Rows.ListNamed(saved.Edited, saved.DeletedSince, saved.Referenced)))
+	add("taken", since.Rows.ListNamed(saved.Taken))
+	add("new", ops.Map(since.NewRows, func(rows reverse.NewRows) saved.Count { return rows.Count }))
+	add("orphans", since.Rows.ListNamed(saved.Orphaned, saved.LosesReference, saved.Dangling))
+	add("unjudged", since.Rows.ListNamed(saved.Unjudged))
 	return strings.Join(parts, ", ")
+}
+
+// mergeCounts adds up the rows of each table.
+func mergeCounts(counts []saved.Count) []saved.Count {
+	byTable := ops.GroupBy(counts, func(c saved.Count) saved.TableName { return c.Table })
+	return ops.Map(byTable, func(group []saved.Count) saved.Count {
+		return saved.Count{Table: group[0].Table, Rows: saved.SumRows(group)}
+	})
 }
 
 func TestLaterWritesStayAndAreCounted(t *testing.T) {
@@ -97,7 +107,7 @@ func TestLaterWritesStayAndAreCounted(t *testing.T) {
 			name: "replies follow their deleted note",
 			sql:  "DROP TABLE notes",
 			both: "DELETE FROM customers WHERE id = 2",
-			want: "orphans 1 notes",
+			want: "orphans 4 notes",
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -140,12 +140,12 @@ func (b batchedStatement) listTablesReadByCode(
 	return oids, err
 }
 
-func (b *Preview) addRelatedTables(events []relation.TableEvent) {
+func (p *Preview) addRelatedTables(events []relation.TableEvent) {
 	for i, event := range events {
 		if event.Kinds == relation.Deletes {
-			b.DeletedTables = ops.AppendNew(b.DeletedTables, event.Table.Name)
+			p.DeletedTables = ops.AppendNew(p.DeletedTables, event.Table.Name)
 		} else if i > 0 {
-			b.ClearedTables = ops.AppendNew(b.ClearedTables, event.Table.Name)
+			p.ClearedTables = ops.AppendNew(p.ClearedTables, event.Table.Name)
 		}
 	}
 }

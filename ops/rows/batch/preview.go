@@ -89,7 +89,7 @@ func readPreview(ctx context.Context, tx *pgx.Conn, s fix.Statement) (p Preview,
 }
 
 // RepeatsChange reports whether a row that already has its new value would get another one.
-func (b Preview) RepeatsChange() bool { return b.ReadsOwnValues && !b.ExcludesChangedRow }
+func (p Preview) RepeatsChange() bool { return p.ReadsOwnValues && !p.ExcludesChangedRow }
 
 func (b batchedStatement) previewPosition(ctx context.Context, tx *pgx.Conn, mayShowKeys bool, p *Preview) error {
 	own, others, err := b.ReadPositions(ctx, tx)

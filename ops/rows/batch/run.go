@@ -83,15 +83,15 @@ type batchRunner struct {
 }
 
 // Run changes the remaining rows. It returns an *ops.Error, an error of the server, or the cause of ctx.
-func (b Run) Run(ctx context.Context) (result Result, err error) {
-	r := &batchRunner{Run: b, size: 1}
-	defer r.closeSession()
+func (r Run) Run(ctx context.Context) (result Result, err error) {
+	runner := &batchRunner{Run: r, size: 1}
+	defer runner.closeSession()
 
-	err = r.runUntilFinished(ctx)
-	result.Position = r.position
-	result.ShownLastKey = r.formatLastKey(r.position, b.MayShowKeys)
-	if err == nil && b.CountsMatches {
-		result.MatchingRows, result.CountErr = r.countMatches(ctx)
+	err = runner.runUntilFinished(ctx)
+	result.Position = runner.position
+	result.ShownLastKey = runner.formatLastKey(runner.position, r.MayShowKeys)
+	if err == nil && r.CountsMatches {
+		result.MatchingRows, result.CountErr = runner.countMatches(ctx)
 	}
 	return result, err
 }

@@ -131,6 +131,7 @@ func runInsert(
 		return err
 	}
 	t := insert.table
+	result.Writes = append(result.Writes, saved.Write{Table: t.Name, Columns: insert.updatedColumns})
 
 	oldRowSQL := "NULL"
 	if insert.isUpsert {

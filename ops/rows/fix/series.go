@@ -24,22 +24,24 @@ func (s SeriesLimits) Check(changed []relation.ChangedTable) error {
 	for _, t := range changed {
 		if !slices.Contains(s.Tables, t.Table) {
 			return &ops.Error{
-				Message: "This changes " + ops.PrintableName(t.Table) + ", which is not in the series. Nothing was changed.",
-				Hint:    saved.WithoutSeriesHint,
+				Message: "This changes " + ops.PrintableName(t.Table) +
+					", which is not in the series. Nothing was changed.",
+				Hint: saved.WithoutSeriesHint,
 			}
 		}
 	}
 	if rows := relation.SumChangedRows(changed); rows > s.Rows {
 		return &ops.Error{
-			Message: fmt.Sprintf("A statement did not run: with it, the series would change %s. Its limit is %d.", ops.FormatCount(int(rows), "row"), s.Rows),
-			Hint:    "The series is still open. Change fewer rows, or request this statement without the series.",
+			Message: fmt.Sprintf("A statement did not run: with it, the series would change %s. Its limit is %d.",
+				ops.FormatCount(int(rows), "row"), s.Rows),
+			Hint: "The series is still open. Change fewer rows, or request this statement without the series.",
 		}
 	}
 	return nil
 }
 
-// FindRestorableTables returns the names of tables with their schemas, quoted. It returns an *ops.Error if a table does not exist, or if dbbot
-// could not restore its rows.
+// FindRestorableTables returns the names of tables with their schemas, quoted. It returns an *ops.Error if a table does
+// not exist, or if dbbot could not restore its rows.
 func FindRestorableTables(typedNames []string) func(context.Context, *pgx.Conn) ([]string, error) {
 	return func(ctx context.Context, tx *pgx.Conn) (names []string, err error) {
 		c := relation.NewCatalog(tx, relation.MaxRows)
@@ -82,7 +84,7 @@ func RunInSeries(
 		}
 
 		c := relation.NewCatalog(tx, relation.MaxRows)
-		if err := u.AddToSeries(ctx, c, series); err != nil {
+		if err := u.AddToSeries(ctx, c, series, result.Writes); err != nil {
 			return err
 		}
 		changed, err := series.ReadSeriesChanges(ctx, tx)

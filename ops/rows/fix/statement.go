@@ -56,8 +56,8 @@ func (s StatementEffect) ChangedTables() []relation.ChangedTable {
 // Statements run in this order, in one transaction and with one undo table.
 type Statements []Statement
 
-// PreviewEffects counts the rows that each statement would change. It returns an *ops.Error if dbbot could not restore them. It runs
-// no statement, so each condition sees the rows as they are now.
+// PreviewEffects counts the rows that each statement would change. It returns an *ops.Error if dbbot could not restore
+// them. It runs no statement, so each condition sees the rows as they are now.
 func (s Statements) PreviewEffects(ctx context.Context, tx *pgx.Conn) (effects []StatementEffect, err error) {
 	if err := connect.ExecScript(ctx, tx, relation.ExactTextSQL); err != nil {
 		return nil, err
@@ -75,7 +75,8 @@ func (s Statements) PreviewEffects(ctx context.Context, tx *pgx.Conn) (effects [
 			return nil, err
 		}
 
-		effects, rows = append(effects, effect), rows+effect.TotalRows()
+		effects = append(effects, effect)
+		rows = rows + effect.TotalRows()
 		if rows > relation.MaxRows {
 			return nil, relation.TooManyRowsError(relation.MaxRows)
 		}
@@ -190,6 +191,9 @@ func runUpdateOrDelete(
 	}
 	result.Rows += int64(len(own.Keys) + changes.RelatedRows)
 	result.Tables = append(result.Tables, relation.ChangedTable{Table: own.Table.Name, Rows: int64(len(own.Keys))})
+	converted := saved.ListConvertedColumns(s.Node.GetUpdateStmt(), own.Table.KeyColumns)
+	result.Writes = append(result.Writes,
+		saved.Write{Table: own.Table.Name, Columns: own.Columns, Converted: converted})
 	result.Cascaded = append(result.Cascaded, changes.ListCascadedRows()...)
 	if err := saved.CheckApprovedRows(result.Rows, maxRows); err != nil {
 		return err
@@ -225,14 +229,16 @@ func runUpdateOrDelete(
 	return checkOwnRowsChanged(ctx, tx, own, saved, changedRows)
 }
 
-// checkOwnRowsChanged returns an error unless a statement has changed the rows that dbbot saved, and has kept their keys.
+// checkOwnRowsChanged returns an error unless a statement has changed the rows that dbbot saved, and has kept their
+// keys.
 func checkOwnRowsChanged(
 	ctx context.Context, tx *pgx.Conn, own relation.RowGroup, saved locatedRows, changedRows int64,
 ) error {
 	const hint = "Request it again. If it fails again, write a migration."
 	if changedRows != int64(len(own.Keys)) {
 		return &ops.Error{
-			Message: fmt.Sprintf("It changed %s instead of %d, because of a trigger or a change at the same time. Everything was rolled back.",
+			Message: fmt.Sprintf("It changed %s instead of %d, because of a trigger or a change at the same time. "+
+				"Everything was rolled back.",
 				ops.FormatCount(int(changedRows), "row"), len(own.Keys)),
 			Hint: hint,
 		}
@@ -255,7 +261,10 @@ func checkOwnRowsChanged(
 	countSQL := "SELECT pg_catalog.count(*) FROM " + own.Table.RowsWithKeysSQL()
 	remaining, err := relation.LookUpValue[int](ctx, tx, countSQL, own.Keys)
 	if err == nil && remaining != len(own.Keys) {
-		err = &ops.Error{Message: "A trigger deletes the updated rows or changes their keys. Everything was rolled back.", Hint: hint}
+		err = &ops.Error{
+			Message: "A trigger deletes the updated rows or changes their keys. Everything was rolled back.",
+			Hint:    hint,
+		}
 	}
 	return err
 }

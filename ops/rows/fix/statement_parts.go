@@ -29,17 +29,25 @@ type StatementParts struct {
 func (s Statement) Split() StatementParts {
 	if d := s.Node.GetDeleteStmt(); d != nil {
 		return StatementParts{
-			Relation: d.GetRelation(), From: d.GetUsingClause(), Where: d.GetWhereClause(), With: d.GetWithClause(),
-			SQL: s.SQL, hasReturning: len(d.GetReturningList()) > 0,
+			Relation:     d.GetRelation(),
+			From:         d.GetUsingClause(),
+			Where:        d.GetWhereClause(),
+			With:         d.GetWithClause(),
+			SQL:          s.SQL,
+			hasReturning: len(d.GetReturningList()) > 0,
 		}
 	}
 
 	u := s.Node.GetUpdateStmt()
 	return StatementParts{
-		Relation: u.GetRelation(), From: u.GetFromClause(), Where: u.GetWhereClause(), With: u.GetWithClause(),
-		Assignments: u.GetTargetList(),
-		SetColumns:  ops.Map(u.GetTargetList(), func(set *pg.Node) string { return set.GetResTarget().GetName() }),
-		SQL:         s.SQL, hasReturning: len(u.GetReturningList()) > 0,
+		Relation:     u.GetRelation(),
+		From:         u.GetFromClause(),
+		Where:        u.GetWhereClause(),
+		With:         u.GetWithClause(),
+		Assignments:  u.GetTargetList(),
+		SetColumns:   ops.Map(u.GetTargetList(), func(set *pg.Node) string { return set.GetResTarget().GetName() }),
+		SQL:          s.SQL,
+		hasReturning: len(u.GetReturningList()) > 0,
 	}
 }
 
@@ -81,7 +89,8 @@ func (s StatementParts) buildSelectSQL(selectSQL string) (string, error) {
 
 	query := tree.GetStmts()[0].GetStmt().GetSelectStmt()
 	query.FromClause = append([]*pg.Node{{Node: &pg.Node_RangeVar{RangeVar: s.Relation}}}, s.From...)
-	query.WhereClause, query.WithClause = s.Where, s.With
+	query.WhereClause = s.Where
+	query.WithClause = s.With
 	return pg.Deparse(tree)
 }
 

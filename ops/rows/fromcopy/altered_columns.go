@@ -50,7 +50,8 @@ func (c *comparison) checkAlteredColumns(ctx context.Context, pair *tablePair) (
 }
 
 func (t *tablePair) describeAlteration(name string) relation.AlteredColumn {
-	copied, live := t.copied.FindColumn(name), t.live.FindColumn(name)
+	copied := t.copied.FindColumn(name)
+	live := t.live.FindColumn(name)
 	altered := relation.AlteredColumn{Name: name, CopiedName: cmp.Or(copied.StoredName, name)}
 	if live.Type != copied.Type {
 		altered.NewType = live.DeclaredType
@@ -167,7 +168,9 @@ func (c *comparison) checkCasts(ctx context.Context, pair *tablePair) error {
 			pair.SkipReason = "the new type of its primary key cannot hold all old values"
 		} else if copied.IsNarrowed {
 			narrowed := relation.NarrowedColumn{
-				Name: name, OldType: copied.DeclaredType, NewType: pair.live.FindColumn(name).DeclaredType,
+				Name:    name,
+				OldType: copied.DeclaredType,
+				NewType: pair.live.FindColumn(name).DeclaredType,
 			}
 			pair.NarrowedColumns = append(pair.NarrowedColumns, narrowed)
 		}

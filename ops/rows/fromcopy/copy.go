@@ -27,8 +27,8 @@ type Connection struct {
 	// History is the configured migration history. Its rows never return, because the schema stays as it is.
 	History toolhistory.TableName
 
-	LaterFiles []LaterFile // in the order in which they ran; only a preview reads them
-	Deletions  []Deletion  // since that time, the oldest first
+	LaterFiles []relation.LaterFile // in the order in which they ran; only a preview reads them
+	Deletions  []Deletion           // since that time, the oldest first
 
 	PageRows      int   // tables with more rows count as large; 0 for the default
 	MaxValueBytes int64 // 0 for the constant of this name
@@ -57,7 +57,7 @@ type Selection struct {
 type Preview struct {
 	WritePreview
 	Differences []relation.TableDifference // is empty if the copy lacks the selected table
-	MissedFiles []MissedFile
+	MissedFiles []relation.MissedFile
 
 	// Bypassed has the tables that triggers keep in step with the restored rows. They may have changed with those rows, and a
 	// restore does not change them back.
@@ -69,7 +69,8 @@ type Preview struct {
 
 // PreviewRestore returns a function that says what Restore would do.
 func (c Connection) PreviewRestore(selection Selection) func(context.Context, *pgx.Conn) (Preview, error) {
-	return withComparisonTimeout(func(ctx context.Context, live *relation.Catalog) (preview Preview, err error) {
+	return relation.WithComparisonTimeout(func(ctx context.Context, live *relation.Catalog) (Preview, error) {
+		var preview Preview
 		defer connect.DiscardTransaction(ctx, c.Conn)
 		compared, err := c.compareWith(ctx, live, selection)
 		if err != nil {
@@ -122,7 +123,7 @@ func findBypassedTables(ctx context.Context, plan *writePlan) (relation.TriggerE
 }
 
 // Restore gives the live tables the selected rows of a copy, and restores the references to them that their deletion
-// has cleared. It saves the current rows, so that UndoChanges can return to them. If more than maxRows are affected, it
+// has cleared. It saves the current rows, so that an undo can return to them. If more than maxRows are affected, it
 // changes nothing.
 func Restore(
 	u saved.UndoTable, from Connection, selection Selection, maxRows int64, result *saved.ChangeResult,

@@ -73,7 +73,7 @@ const MaxValueBytes = 1 << 30
 // FindLosses returns a function that compares the keys of tables. Unlike numbers of rows, keys also show a loss in a
 // table that has grown since.
 func (c Connection) FindLosses(scope Scope) func(context.Context, *pgx.Conn) (Losses, error) {
-	return withComparisonTimeout(func(ctx context.Context, live *relation.Catalog) (losses Losses, _ error) {
+	return relation.WithComparisonTimeout(func(ctx context.Context, live *relation.Catalog) (losses Losses, _ error) {
 		defer connect.DiscardTransaction(ctx, c.Conn)
 		compared, err := c.compareScope(ctx, live, scope)
 		if err != nil {

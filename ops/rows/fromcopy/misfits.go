@@ -100,7 +100,8 @@ func (t *tablePair) listNewRules(written []string) (rules []relation.ValueRule) 
 	isSet := func(name string) bool { return t.newValuesSQL[name] != "" }
 
 	for _, name := range written {
-		live, copied := t.live.FindColumn(name), t.copied.FindColumn(name)
+		live := t.live.FindColumn(name)
+		copied := t.copied.FindColumn(name)
 		quoted := connect.QuoteIdent(name)
 		if live.IsNotNull && (isSet(name) || !copied.IsNotNull) {
 			example := newValueExample
@@ -109,7 +110,8 @@ func (t *tablePair) listNewRules(written []string) (rules []relation.ValueRule) 
 			}
 			rules = append(rules, relation.ValueRule{
 				Columns: []string{name}, ConditionSQL: quoted + " IS NOT NULL",
-				Reason: "is required now, and some of the rows have no value", Example: example,
+				Reason:  "is required now, and some of the rows have no value",
+				Example: example,
 			})
 		} else if isSet(name) || live.Type != copied.Type || !relation.ContainsAll(live.EnumLabels, copied.EnumLabels) {
 			convertsSQL := quoted + "::text IS NOT NULL OR NULL" // is never false, but makes PostgreSQL read the value

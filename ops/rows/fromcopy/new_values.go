@@ -159,7 +159,8 @@ type rowExample struct {
 
 // findMovedColumns finds the new columns that a migration has filled from a dropped one.
 func (c *comparison) findMovedColumns(ctx context.Context, pair *tablePair) error {
-	sources, added := pair.copied.WritableColumns(), pair.AddedColumns
+	sources := pair.copied.WritableColumns()
+	added := pair.AddedColumns
 	examples, err := c.readExamples(ctx, pair, sources, added)
 	if err != nil {
 		return err

@@ -123,9 +123,11 @@ func (c *comparison) estimateAllPages(ctx context.Context, plan *writePlan) (*Es
 	pair.stillChanged = relation.AddressSet{}
 	plan.preview.Tables = []relation.ChangedTable{{Table: pair.Table, Rows: estimate.MaxRows}}
 	plan.changes.AddOwnRows(relation.RowGroup{
-		Table: pair.live, Keys: []string{pair.nextPage}, Columns: pair.changedColumns,
+		Table:   pair.live,
+		Keys:    []string{pair.nextPage},
+		Columns: pair.changedColumns,
 	})
-	return estimate, plan.findTriggers(ctx)
+	return estimate, plan.planTriggers(ctx)
 }
 
 // mergePages adds up the entries that several pages have added for the same table.

@@ -252,7 +252,8 @@ func (c *comparison) addRowsOfCycles(ctx context.Context) (added []missingRows, 
 			}
 
 			needed := &relation.LinkSearch{
-				Link: relation.LinkToParents(f, child.copied, parent.copied), Origins: &child.missing,
+				Link:    relation.LinkToParents(f, child.copied, parent.copied),
+				Origins: &child.missing,
 			}
 			if err := relation.RunLinkSearches(ctx, c.copied.Conn, needed); err != nil {
 				return nil, err

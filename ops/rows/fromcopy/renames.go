@@ -85,7 +85,8 @@ func (c *comparison) applyColumnRenames(ctx context.Context, pair *tablePair) er
 			continue // other queries read such a column under one name in both databases
 		}
 		renamed := pair.copied.FindColumn(rename.Old)
-		renamed.Name, renamed.StoredName = rename.New, rename.Old
+		renamed.Name = rename.New
+		renamed.StoredName = rename.Old
 		pair.RenamedColumns = append(pair.RenamedColumns, rename)
 	}
 	return nil

@@ -22,7 +22,7 @@ type wantedRows struct {
 // writeGroup is the rows of a source that need the same kind of write.
 type writeGroup struct {
 	kind    relation.WriteKinds
-	columns []string // that get other values; nil if the rows are deleted
+	columns []string // that get other values
 	rows    relation.AddressSet
 }
 

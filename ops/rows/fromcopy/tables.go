@@ -68,8 +68,11 @@ func (c Connection) pairSelectedTables(
 	}
 
 	compared := &comparison{
-		source: c, selection: selection, copied: relation.NewCatalog(c.Conn, maxCopiedRows),
-		live: live, maxRows: maxCopiedRows,
+		source:    c,
+		selection: selection,
+		copied:    relation.NewCatalog(c.Conn, maxCopiedRows),
+		live:      live,
+		maxRows:   maxCopiedRows,
 	}
 	compared.authTables, err = relation.QueryTexts(ctx, live.Conn, authTablesSQL) // a copy may have other owners
 	if err != nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/dbbot/dbbot/ops/rows/saved"
 )
 
-// writeRows gives tables the wanted rows, with foreign keys on and the tables' own triggers off. It saves the current rows first, so
-// that people can undo it. It adds to result, and fails if that has more than maxRows then.
+// writeRows gives tables the wanted rows, with foreign keys on and the tables' own triggers off. It saves the current
+// rows first, so that people can undo it. It adds to result, and fails if that has more than maxRows then.
 func writeRows(
 	ctx context.Context, u saved.UndoTable, c *relation.Catalog,
 	wanted []*wantedRows, maxRows int64, result *saved.ChangeResult,
@@ -23,8 +23,8 @@ func writeRows(
 		return err
 	}
 	result.Rows += plan.preview.TotalRows()
-	result.RemovedRows += plan.preview.RemovedRows
-	result.Tables, result.Skipped = append(result.Tables, plan.preview.Tables...), append(result.Skipped, plan.preview.Skipped...)
+	result.Tables = append(result.Tables, plan.preview.Tables...)
+	result.Skipped = append(result.Skipped, plan.preview.Skipped...)
 	if err := saved.CheckApprovedRows(result.Rows, maxRows); err != nil {
 		return err
 	}
@@ -45,7 +45,7 @@ func writeRows(
 		return err
 	}
 
-	watch := u.NewTriggerWatch(c, plan.preview.TriggerEffect)
+	watch := u.NewTriggerWatch(c, plan.preview.Triggers.Effect)
 	for _, t := range plan.tables {
 		watch.ExpectWrites(t.table, t.countRows(relation.AllWrites))
 	}
@@ -55,7 +55,7 @@ func writeRows(
 	ops.MarkCrashPoint(ctx, "rows saved")
 
 	c.Progress.BeginPhase(relation.WritingPhase, 0)
-	err = relation.WithoutTriggers(ctx, c.Conn, plan.ownedTableNames(), func() error {
+	err = relation.WithoutTriggers(ctx, c.Conn, plan.preview.Triggers.ListOwnedTables(), func() error {
 		if err := watch.Start(ctx); err != nil {
 			return err
 		}
@@ -82,11 +82,6 @@ func readLastRowNumber(ctx context.Context, u saved.UndoTable, c *relation.Catal
 	return n, err
 }
 
-func (w *writePlan) ownedTableNames() []string {
-	owned := ops.Filter(w.tableEvents(), func(e relation.TableEvent) bool { return e.Table.IsOwned })
-	return ops.Map(owned, func(e relation.TableEvent) string { return e.Table.Name })
-}
-
 // savedWrite is a plan whose rows are in the undo table.
 type savedWrite struct {
 	*writePlan
@@ -95,59 +90,31 @@ type savedWrite struct {
 }
 
 func (s savedWrite) run(ctx context.Context) error {
-	remaining, err := s.writeTablesAsReplica(ctx)
-	if err != nil {
-		return err
+	write := func(group []*relation.Table, followsTriggers bool) error {
+		tables := ops.Filter(s.tables, func(t *tablePlan) bool { return slices.Contains(group, t.table) })
+		if followsTriggers {
+			return s.writeTables(ctx, tables, relation.Inserts)
+		}
+		return s.writeTables(ctx, tables, 0)
 	}
-
-	// A trigger that cannot be disabled may create rows that dbbot restores too, such as the profile of a user. So such a table
-	// gets its rows first, and dbbot then overwrites what the trigger has created.
-	first := ops.Filter(remaining, s.mustPrecedeOthers)
-	others := ops.Filter(remaining, func(t *tablePlan) bool { return !slices.Contains(first, t) })
-	if err := s.writeTables(ctx, first, 0); err != nil {
-		return err
-	}
-
-	var existingKinds relation.WriteKinds
-	if len(first) > 0 {
-		existingKinds = relation.Inserts
-	}
-	if err := s.writeTables(ctx, others, existingKinds); err != nil {
+	tables := ops.Map(s.tables, func(t *tablePlan) *relation.Table { return t.table })
+	if err := s.preview.Triggers.WriteInOrder(ctx, s.catalog.Conn, tables, write); err != nil {
 		return err
 	}
 
 	for _, t := range s.tables {
-		if t.kinds()&relation.Inserts == 0 {
-			continue
-		}
-		if err := s.analyseGrownTable(ctx, t); err != nil {
-			return err
-		}
-		if err := relation.AdvanceSequences(ctx, s.catalog.Conn, t.table.Name); err != nil {
+		if err := t.table.FinishInserts(ctx, s.catalog.Conn, t.countRows(relation.Inserts)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (s savedWrite) mustPrecedeOthers(t *tablePlan) bool {
-	needsOtherTable := slices.ContainsFunc(s.tables, func(other *tablePlan) bool {
-		return other != t && slices.ContainsFunc(t.table.References, func(f relation.ForeignKey) bool {
-			return f.Parent == other.table.OID
-		})
-	})
-	hasRunningTriggers := !t.table.IsOwned && len(t.table.Triggers) > 0
-	return hasRunningTriggers && t.kinds() == relation.Inserts && !needsOtherTable
-}
-
-// writeTables writes all tables in one statement. PostgreSQL checks foreign keys at its end, so the order of tables and rows does
-// not matter for them. It checks unique values at once, so deletions come first and new rows last. createdKinds is
+// writeTables writes all tables in one statement. PostgreSQL checks foreign keys at its end, so the order of tables and
+// rows does not matter for them. It checks unique values at once, so new rows come last. createdKinds is
 // inserts if a trigger may have created some of the new rows.
 func (s savedWrite) writeTables(ctx context.Context, tables []*tablePlan, createdKinds relation.WriteKinds) error {
 	var statements []string
-	for _, t := range tables {
-		statements = append(statements, s.buildDelete(t))
-	}
 	for _, t := range tables {
 		statements = append(statements, s.buildUpdate(t, relation.Updates|createdKinds))
 	}
@@ -184,17 +151,6 @@ func (s savedWrite) existingRowsSQL(t *relation.Table, kinds relation.WriteKinds
 func (s savedWrite) plannedRowsSQL(t *relation.Table, kinds relation.WriteKinds) string {
 	const rowsSQL = "(SELECT key, became FROM %s WHERE %s AND (kind = %d OR was IS NOT NULL) ORDER BY n OFFSET 0) k"
 	return fmt.Sprintf(rowsSQL, s.undoTable, s.isPlannedSQL(t, kinds), relation.Inserts)
-}
-
-// buildDelete returns "" if the table has nothing to delete.
-func (s savedWrite) buildDelete(plan *tablePlan) string {
-	if plan.kinds()&relation.Deletes == 0 {
-		return ""
-	}
-
-	t := plan.table
-	return fmt.Sprintf("DELETE FROM %s t USING %s WHERE %s",
-		t.Name, s.existingRowsSQL(t, relation.Deletes), hasAddressSQL)
 }
 
 // buildUpdate returns "" if the table has no rows of these kinds, or no column to change.
@@ -234,26 +190,9 @@ func (s savedWrite) buildInsert(plan *tablePlan, createdKinds relation.WriteKind
 	return sql
 }
 
-// minAnalysedRows is how many new rows are worth new statistics.
-const minAnalysedRows = 1000
-
-// analyseGrownTable renews the statistics of a table that has more than doubled. If they say that it is empty, all its
-// indexes seem equally good, also for the application's statements. It does not wait for autovacuum.
-func (s savedWrite) analyseGrownTable(ctx context.Context, t *tablePlan) error {
-	hasGrown := t.countRows(relation.Inserts) > max(t.table.EstimatedRows, minAnalysedRows)
-	if !hasGrown || !t.table.IsOwned {
-		return nil
-	}
-
-	return connect.ExecScript(ctx, s.catalog.Conn,
-		"SET LOCAL client_min_messages TO error",
-		"ANALYZE (SKIP_LOCKED) "+t.table.Name,
-		"SET LOCAL client_min_messages TO DEFAULT")
-}
-
 // countAlteredRows counts the rows that do not have the wanted values, because a trigger could not be disabled.
 func (s savedWrite) countAlteredRows(ctx context.Context) (altered int64, err error) {
-	if len(s.preview.RunningTriggers) == 0 {
+	if len(s.preview.Triggers.Running) == 0 {
 		return 0, nil
 	}
 

@@ -198,7 +198,7 @@ func (t *tablePlan) checkUniqueValues(
 	}
 
 	var holders map[string]relation.RowAddress
-	if t.kinds()&(relation.Deletes|relation.Updates) != 0 {
+	if t.kinds()&relation.Updates != 0 {
 		holders, err = t.source.FindAddresses(ctx, ops.Map(taken, func(v takenValue) string { return v.holderKey }))
 		if err != nil {
 			return err
@@ -211,7 +211,7 @@ func (t *tablePlan) checkUniqueValues(
 		isUpdated := group != nil && group.kind == relation.Updates
 
 		switch {
-		case isUpdated && holder == value.row, group != nil && group.kind == relation.Deletes: // dbbot deletes first
+		case isUpdated && holder == value.row:
 		case isUpdated && ops.ContainsAny(group.columns, index.Columns):
 			t.waits = append(t.waits, dependency{row: value.row, needed: holder})
 		default:
@@ -256,9 +256,11 @@ func (t *tablePlan) findTakenValues(
 		return nil, nil
 	}
 
-	format, method := holdersSQL, relation.ByLookups
+	format := holdersSQL
+	method := relation.ByLookups
 	if t.isNearlyEmpty {
-		format, method = scannedHoldersSQL, relation.ByOneScan
+		format = scannedHoldersSQL
+		method = relation.ByOneScan
 	}
 
 	var values, comparisons []string

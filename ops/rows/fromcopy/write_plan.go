@@ -2,16 +2,10 @@ package fromcopy
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
-	"time"
-
-	"github.com/jackc/pgerrcode"
-	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/pg/connect"
 	"github.com/dbbot/dbbot/ops/rows/relation"
 	"github.com/dbbot/dbbot/ops/rows/saved"
 )
@@ -19,13 +13,10 @@ import (
 // WritePreview says what restoring rows would change.
 type WritePreview struct {
 	Tables            []relation.ChangedTable     // the rows that dbbot writes
-	RemovedRows       int64                       // among them, those that it deletes
 	ReferencingTables []relation.ReferencingTable // other rows, which refer to those and change with them
 	Skipped           []saved.SkippedRows
 
-	DisabledTriggers []string
-	RunningTriggers  []string // of tables that the role does not own, and whose triggers it cannot disable
-	TriggerEffect    relation.TriggerEffect
+	Triggers relation.TriggerPlan
 }
 
 func (w WritePreview) TotalRows() int64 {
@@ -58,29 +49,7 @@ type tablePlan struct {
 	isChecked bool         // newValues and waits are complete
 	isFinal   bool         // no further row will be skipped
 
-	isNearlyEmpty      bool // the live table, before the write
-	isWrittenAsReplica bool // so the triggers do not run, although the role does not own the table
-}
-
-// comparisonTimeout limits each query of a plan that compares rows.
-const comparisonTimeout = 2 * time.Minute
-
-// withComparisonTimeout gives a preview more time than counting needs, because no condition can make it faster.
-func withComparisonTimeout[T any](
-	preview func(context.Context, *relation.Catalog) (T, error),
-) func(context.Context, *pgx.Conn) (T, error) {
-	return func(ctx context.Context, tx *pgx.Conn) (result T, err error) {
-		timeoutSQL := fmt.Sprint("SET LOCAL statement_timeout = ", comparisonTimeout.Milliseconds())
-		if err := connect.ExecScript(ctx, tx, relation.ExactTextSQL, timeoutSQL); err != nil {
-			return result, err
-		}
-
-		result, err = preview(ctx, relation.NewCatalog(tx, relation.MaxRows))
-		if connect.SQLState(err) == pgerrcode.QueryCanceled {
-			err = &ops.Error{Message: "dbbot could not compare the rows in time.", Hint: "Try again when the database has less load.", Cause: err}
-		}
-		return result, err
-	}
+	isNearlyEmpty bool // the live table, before the write
 }
 
 // planWrite only reads. It skips the rows that PostgreSQL would refuse, so that they do not stop the others.
@@ -102,13 +71,12 @@ func planWrite(ctx context.Context, c *relation.Catalog, wanted []*wantedRows) (
 	for _, t := range plan.tables {
 		plan.preview.Tables = append(plan.preview.Tables,
 			relation.ChangedTable{Table: t.table.Name, Rows: t.countRows(relation.AllWrites)})
-		plan.preview.RemovedRows += t.countRows(relation.Deletes)
 	}
 
 	if err := plan.findRelatedRows(ctx); err != nil {
 		return nil, err
 	}
-	if err := plan.findTriggers(ctx); err != nil {
+	if err := plan.planTriggers(ctx); err != nil {
 		return nil, err
 	}
 	return plan, plan.changes.CheckNotReferenced(relation.TriggerEffect{})
@@ -146,7 +114,7 @@ func (t *tablePlan) listSkippedRows() (skipped []saved.SkippedRows) {
 	return skipped
 }
 
-// findRelatedRows finds the rows that foreign keys change when dbbot deletes or updates the planned ones.
+// findRelatedRows finds the rows that foreign keys change when dbbot updates the planned ones.
 func (w *writePlan) findRelatedRows(ctx context.Context) error {
 	w.catalog.FindOwnRowsFilter = w.findOwnRowsFilter
 	defer func() { w.catalog.FindOwnRowsFilter = nil }()
@@ -164,10 +132,7 @@ func (w *writePlan) findRelatedRows(ctx context.Context) error {
 }
 
 func (w *writePlan) addRowsReferringTo(ctx context.Context, t *tablePlan, group *writeGroup) error {
-	referenced := t.table.ReferencedColumns()
-	removesParents := group.kind == relation.Deletes && len(referenced) > 0
-	changesParents := group.kind == relation.Updates && ops.ContainsAny(group.columns, referenced)
-	if !removesParents && !changesParents {
+	if group.kind != relation.Updates || !ops.ContainsAny(group.columns, t.table.ReferencedColumns()) {
 		return nil
 	}
 
@@ -185,10 +150,10 @@ func (w *writePlan) addRowsReferringTo(ctx context.Context, t *tablePlan, group 
 	return nil
 }
 
-// findOwnRowsFilter returns nil unless dbbot itself deletes or updates rows of the table.
+// findOwnRowsFilter returns nil unless dbbot itself updates rows of the table.
 func (w *writePlan) findOwnRowsFilter(of *relation.Table) relation.OwnRowsFilter {
 	plan, isFound := ops.Find(w.tables, func(t *tablePlan) bool {
-		return t.table == of && t.kinds()&(relation.Deletes|relation.Updates) != 0
+		return t.table == of && t.kinds()&relation.Updates != 0
 	})
 	if !isFound {
 		return nil
@@ -211,8 +176,7 @@ func (t *tablePlan) omitOwnRows(
 			return true
 		}
 
-		keepsReference := group.kind == relation.Updates &&
-			!ops.ContainsAny(group.columns, referring.ForeignKey.Columns)
+		keepsReference := !ops.ContainsAny(group.columns, referring.ForeignKey.Columns)
 		return keepsReference && referring.Action().Refuses()
 	}), nil
 }
@@ -232,33 +196,7 @@ func (t *tablePlan) tableEvent() relation.TableEvent {
 	return event
 }
 
-func (w *writePlan) findTriggers(ctx context.Context) error {
-	if err := w.chooseTablesWrittenAsReplica(ctx); err != nil {
-		return err
-	}
-
-	var withRunningTriggers []relation.TableEvent
-	for _, event := range w.tableEvents() {
-		isReplica := slices.ContainsFunc(w.tables, func(t *tablePlan) bool {
-			return t.isWrittenAsReplica && t.table.OID == event.Table.OID
-		})
-		if !event.Table.IsOwned && !isReplica {
-			withRunningTriggers = append(withRunningTriggers, event)
-			continue
-		}
-		for _, trigger := range event.Table.Triggers {
-			if trigger.RunsFor(event) {
-				w.preview.DisabledTriggers = append(w.preview.DisabledTriggers, trigger.Name)
-			}
-		}
-	}
-	w.preview.DisabledTriggers = ops.SortedUnique(w.preview.DisabledTriggers)
-
-	running, err := relation.SearchTriggers(ctx, w.catalog, withRunningTriggers, "")
-	if err != nil {
-		return err
-	}
-	w.preview.RunningTriggers = ops.SortedUnique(running.Names)
-	w.preview.TriggerEffect = running.UnsavedEffect()
-	return nil
+func (w *writePlan) planTriggers(ctx context.Context) (err error) {
+	w.preview.Triggers, err = relation.PlanTriggers(ctx, w.catalog, w.tableEvents())
+	return err
 }

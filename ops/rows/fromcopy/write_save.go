@@ -1,6 +1,7 @@
 package fromcopy
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -36,36 +37,22 @@ func (s savedWrite) saveWantedRows(ctx context.Context) error {
 // savedColumnNames are the columns of the undo table that buildPageQuery selects.
 var savedColumnNames = []string{"relation", "kind", "key", "became"}
 
-// savePage streams rows from a copy, so their size does not matter. Those of an undo table stay on the server.
-func (s savedWrite) savePage(ctx context.Context, t *tablePlan, page []wantedRow) (err error) {
-	live := s.catalog.Conn
-	addresses := listAddresses(page)
+// savePage streams rows from the copy, so their size does not matter.
+func (s savedWrite) savePage(ctx context.Context, t *tablePlan, page []wantedRow) error {
+	sql, args := t.buildPageQuery(page)
+	rows := relation.ByLookups.Query(ctx, t.source.Conn, sql, args...)
+	defer rows.Close()
 
-	var savedRows int64
-	if t.source.Conn == live {
-		sql, args := t.buildPageQuery(page, "jsonb")
-		sql = fmt.Sprintf("INSERT INTO %s (%s) %s", s.undoTable, strings.Join(savedColumnNames, ", "), sql)
-		savedRows, err = relation.ByLookups.Exec(ctx, live, sql, args...)
-	} else {
-		sql, args := t.buildPageQuery(page, "text")
-		rows := relation.ByLookups.Query(ctx, t.source.Conn, sql, args...)
-		defer rows.Close()
-
-		savedRows, err = live.CopyFrom(ctx,
-			pgx.Identifier{saved.Schema, s.undoTable.BareName()}, savedColumnNames, rows)
-		if rows.Err() != nil { // it says more than the refusal of the COPY
-			err = rows.Err()
-		}
-	}
-
-	if err != nil {
+	undoTable := pgx.Identifier{saved.Schema, s.undoTable.BareName()}
+	savedRows, err := s.catalog.Conn.CopyFrom(ctx, undoTable, savedColumnNames, rows)
+	if err := cmp.Or(rows.Err(), err); err != nil { // the first says more than the refusal of the COPY
 		return err
 	}
-	return relation.CheckAllRowsFound(int(savedRows), addresses)
+	return relation.CheckAllRowsFound(int(savedRows), listAddresses(page))
 }
 
 // buildPageQuery selects the columns of savedColumnNames from the source. Each row has only the values of its group.
-func (t *tablePlan) buildPageQuery(page []wantedRow, objectType string) (sql string, args []any) {
+func (t *tablePlan) buildPageQuery(page []wantedRow) (sql string, args []any) {
 	var groups []*writeGroup
 	groupNumbers := make([]int32, len(page))
 	for i, row := range page {
@@ -75,20 +62,16 @@ func (t *tablePlan) buildPageQuery(page []wantedRow, objectType string) (sql str
 
 	var kindSQL, valuesSQL strings.Builder
 	for number, group := range groups {
-		objectSQL := "NULL"
-		if group.kind != relation.Deletes {
-			objectSQL = t.source.ObjectSQL(group.columns)
-		}
 		fmt.Fprintf(&kindSQL, " WHEN %d THEN %d", number, group.kind)
-		fmt.Fprintf(&valuesSQL, " WHEN %d THEN %s", number, objectSQL)
+		fmt.Fprintf(&valuesSQL, " WHEN %d THEN %s", number, t.source.ObjectSQL(group.columns))
 	}
 
 	const pageSQL = `SELECT %[1]s::text, CASE ($3::int[])[given.place] %[2]s END,
-			%[3]s::%[4]s, (CASE ($3::int[])[given.place] %[5]s END)::%[4]s
-		FROM %[6]s
+			%[3]s::text, (CASE ($3::int[])[given.place] %[4]s END)::text
+		FROM %[5]s
 		ORDER BY given.place`
 	sql = fmt.Sprintf(pageSQL, ops.QuoteLiteral(t.table.Name), kindSQL.String(), t.source.ObjectSQL(t.table.KeyColumns),
-		objectType, valuesSQL.String(), relation.RowsAtAddressesSQL(t.source.Name))
+		valuesSQL.String(), relation.RowsAtAddressesSQL(t.source.Name))
 	return sql, append(relation.EncodeAddresses(listAddresses(page)), groupNumbers)
 }
 
@@ -99,12 +82,12 @@ const saveExistingRowsSQL = `UPDATE %s k SET (was, became) = (
 	WHERE %s`
 
 func (s savedWrite) lockAndSaveExistingRows(ctx context.Context, t *tablePlan) error {
-	if t.kinds()&(relation.Deletes|relation.Updates) == 0 {
+	if t.kinds()&relation.Updates == 0 {
 		return nil
 	}
 
 	sql := fmt.Sprintf(saveExistingRowsSQL, s.undoTable, t.table.RowSQL(), t.table.Name, t.table.HasKeySQL(),
-		s.isPlannedSQL(t.table, relation.Deletes|relation.Updates))
+		s.isPlannedSQL(t.table, relation.Updates))
 	return relation.ByLookups.RunScript(ctx, s.catalog.Conn, sql)
 }
 

@@ -39,7 +39,7 @@ type Catalog struct {
 	Earlier []*ChangeSet // in a preview: what the statements before this one will have changed
 
 	// FindOwnRowsFilter is set while a write searches for the other rows that refer to its own. It returns nil unless
-	// the write itself deletes or updates rows of the table.
+	// the write itself updates rows of the table.
 	FindOwnRowsFilter func(*Table) OwnRowsFilter
 
 	Progress Progress

@@ -87,10 +87,7 @@ func (c *ChangeSet) AddRelatedRows(ctx context.Context, tables *Catalog, group R
 			c.blockers = append(c.blockers, rows)
 			return RowGroup{}, nil
 		case !rows.table.CanRead:
-			return RowGroup{}, &ops.Error{
-				Message: "Rows of " + ops.PrintableName(rows.table.Name) + " may change too, and dbbot's role cannot read all of them.",
-				Hint:    "The role needs SELECT on that table, without row-level security. Or write a migration for it.",
-			}
+			return RowGroup{}, NewUnreadableRowsError(rows.table)
 		}
 
 		next := c.addReferringRows(rows)
@@ -115,7 +112,8 @@ func (c *ChangeSet) addReferringRows(rows ReferringRows) RowGroup {
 		row, isKnown := changes.Rows[key]
 		if !isKnown {
 			row = &RowChange{}
-			changes.Rows[key], changes.RelatedKeys = row, append(changes.RelatedKeys, key)
+			changes.Rows[key] = row
+			changes.RelatedKeys = append(changes.RelatedKeys, key)
 			c.RelatedRows++
 		}
 		if row.IsDeleted && next.IsDeleted() {
@@ -124,7 +122,8 @@ func (c *ChangeSet) addReferringRows(rows ReferringRows) RowGroup {
 
 		changes.Writes++
 		if !row.IsDeleted && (next.IsDeleted() || !ContainsAll(row.columns, next.Columns)) {
-			row.IsDeleted, row.columns = next.IsDeleted(), slices.Concat(row.columns, next.Columns)
+			row.IsDeleted = next.IsDeleted()
+			row.columns = slices.Concat(row.columns, next.Columns)
 			next.Keys = append(next.Keys, key)
 		}
 	}
@@ -169,7 +168,8 @@ func (t *Table) CheckKeyStays(changedColumns []string) error {
 		kind = "primary key"
 	}
 	return &ops.Error{
-		Message: "It changes the " + kind + " column " + ops.PrintableName(changedColumns[i]) + " of " + ops.PrintableName(t.Name) +
+		Message: "It changes the " + kind + " column " + ops.PrintableName(changedColumns[i]) + " of " +
+			ops.PrintableName(t.Name) +
 			", so dbbot could not restore the rows.",
 		Hint: hint,
 	}
@@ -228,4 +228,12 @@ func (c *ChangeSet) TableEvents() (events []TableEvent) {
 		events = append(events, event)
 	}
 	return events
+}
+
+// NewUnreadableRowsError refuses a change that a foreign key may pass on to a table which the role cannot read.
+func NewUnreadableRowsError(t *Table) error {
+	return &ops.Error{
+		Message: "Rows of " + ops.PrintableName(t.Name) + " may change too, and dbbot's role cannot read all of them.",
+		Hint:    "The role needs SELECT on that table, without row-level security. Or write a migration for it.",
+	}
 }

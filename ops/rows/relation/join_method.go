@@ -36,28 +36,17 @@ const MinSearchedRows = 100
 
 // CountFirstRows counts up to MinSearchedRows.
 func (t *Table) CountFirstRows(ctx context.Context, conn *pgx.Conn) (rows int, err error) {
-	sql := fmt.Sprintf("SELECT pg_catalog.count(*) FROM (SELECT FROM %s LIMIT %d) t", t.Name, MinSearchedRows)
-	err = conn.QueryRow(ctx, connect.MarkOwnQuery(sql)).Scan(&rows)
+	err = conn.QueryRow(ctx, connect.MarkOwnQuery(t.BuildFirstRowsSQL())).Scan(&rows)
 	return rows, err
 }
 
-// BuildMayExistSQL returns a condition: the key of k is worth a lookup. It reads a nearly empty table once.
-func (t *Table) BuildMayExistSQL(ctx context.Context, conn *pgx.Conn) (string, error) {
-	rows, err := t.CountFirstRows(ctx, conn)
-	if err != nil || rows >= MinSearchedRows {
-		return "true", err
-	}
-
-	isOfExtension := func(name string) bool { return t.FindColumn(name).OperatorSchema != "" }
-	if slices.ContainsFunc(t.KeyColumns, isOfExtension) { // IN has no operator of its own
-		return "true", nil
-	}
-
-	wanted := JoinWithCommas(t.KeyColumns, func(name string) string { return t.StoredValueSQL("key", name) })
-	return fmt.Sprintf("(%s) IN (SELECT %s FROM %s t)", wanted, JoinWithCommas(t.KeyColumns, RowColumnSQL), t.Name), nil
+// BuildFirstRowsSQL returns the query of CountFirstRows.
+func (t *Table) BuildFirstRowsSQL() string {
+	return fmt.Sprintf("SELECT pg_catalog.count(*) FROM (SELECT FROM %s LIMIT %d) t", t.Name, MinSearchedRows)
 }
 
-func (j JoinMethod) buildSettings(value string) []string {
+// ListSettings returns the statements that give the settings a value.
+func (j JoinMethod) ListSettings(value string) []string {
 	return ops.Map(j, func(name string) string { return "SET LOCAL " + name + " TO " + value })
 }
 
@@ -66,11 +55,15 @@ func (j JoinMethod) RunScript(ctx context.Context, conn *pgx.Conn, sql string) e
 	return connect.ExecScript(ctx, conn, j.buildScript(sql))
 }
 
-// buildScript returns a statement without parameters between its settings.
-func (j JoinMethod) buildScript(sql string) string {
-	statements := slices.Concat(j.buildSettings("off"), []string{sql}, j.buildSettings("DEFAULT"))
-	return strings.Join(statements, ";\n")
+// Surround returns statements between their settings, or nothing without statements.
+func (j JoinMethod) Surround(statements ...string) []string {
+	if len(statements) == 0 {
+		return nil
+	}
+	return slices.Concat(j.ListSettings("off"), statements, j.ListSettings("DEFAULT"))
 }
+
+func (j JoinMethod) buildScript(sql string) string { return strings.Join(j.Surround(sql), ";\n") }
 
 // Exec runs a statement in one round trip, and returns its number of rows.
 func (j JoinMethod) Exec(ctx context.Context, conn *pgx.Conn, sql string, args ...any) (int64, error) {
@@ -82,11 +75,11 @@ func (j JoinMethod) Exec(ctx context.Context, conn *pgx.Conn, sql string, args .
 // Query runs a query in one round trip. The rows have its error, and must be closed.
 func (j JoinMethod) Query(ctx context.Context, conn *pgx.Conn, sql string, args ...any) pgx.Rows {
 	batch := &pgx.Batch{}
-	for _, setting := range j.buildSettings("off") {
+	for _, setting := range j.ListSettings("off") {
 		batch.Queue(setting)
 	}
 	batch.Queue(connect.MarkOwnQuery(sql), args...)
-	for _, setting := range j.buildSettings("DEFAULT") {
+	for _, setting := range j.ListSettings("DEFAULT") {
 		batch.Queue(setting)
 	}
 

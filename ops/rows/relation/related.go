@@ -68,8 +68,8 @@ func (c *Catalog) followReferences(
 	return nil
 }
 
-// findReferringRows returns the rows that a change of their parents concerns. For a table that the role cannot read, isFound
-// is true although it returns no keys.
+// findReferringRows returns the rows that a change of their parents concerns. For a table that the role cannot read,
+// isFound is true although it returns no keys.
 func (c *Catalog) findReferringRows(
 	ctx context.Context, parent RowGroup, f ForeignKey,
 ) (rows ReferringRows, isFound bool, err error) {

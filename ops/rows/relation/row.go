@@ -15,8 +15,8 @@ import (
 	"github.com/dbbot/dbbot/ops/pg/connect"
 )
 
-// dbbot stores a row as a JSON object with the text of each value, and identifies it by such an object with the columns of
-// its key. In all SQL of this package, t is a row of the application's table and k a row with such objects.
+// dbbot stores a row as a JSON object with the text of each value, and identifies it by such an object with the columns
+// of its key. In all SQL of this package, t is a row of the application's table and k a row with such objects.
 
 // RowValues has the text of each column, or nil for NULL.
 type RowValues map[string]*string
@@ -36,8 +36,9 @@ func (r RowValues) Encode(columns []string) string {
 // DifferingColumns returns those of the columns in which another row has other values.
 func (r RowValues) DifferingColumns(other RowValues, columns []string) []string {
 	return ops.Filter(columns, func(name string) bool {
-		a, b := r[name], other[name]
-		return (a == nil) != (b == nil) || a != nil && *a != *b
+		a := r[name]
+		b := other[name]
+		return (a == nil) != (b == nil) || (a != nil && *a != *b)
 	})
 }
 
@@ -70,7 +71,8 @@ func CollectRowValues(found pgx.Rows) (keys []string, _ map[string]RowValues, _ 
 	var key, object string
 	_, err := pgx.ForEachRow(found, []any{&key, &object}, func() error {
 		values := RowValues{}
-		keys, rows[key] = append(keys, key), values
+		keys = append(keys, key)
+		rows[key] = values
 		return json.Unmarshal([]byte(object), &values)
 	})
 	return keys, rows, err

@@ -9,8 +9,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-// RowSource is a table with values that dbbot restores: a table of a copy, or an undo table. In its SQL, t is one of
-// its rows.
+// RowSource is a table of a copy, whose values dbbot restores. In its SQL, t is one of its rows.
 type RowSource struct {
 	Conn      *pgx.Conn
 	Name      string

@@ -65,3 +65,25 @@ func AdvanceSequences(ctx context.Context, tx *pgx.Conn, tableName string) error
 	}
 	return err
 }
+
+// minAnalysedRows is how many new rows are worth new statistics.
+const minAnalysedRows = 1000
+
+// FinishInserts follows the return of deleted rows, and sets the table's sequences past them. It renews the statistics
+// of a table that has more than doubled: if they say that it is empty, all its indexes seem equally good.
+func (t *Table) FinishInserts(ctx context.Context, tx *pgx.Conn, rows int64) error {
+	if rows == 0 {
+		return nil
+	}
+
+	if hasGrown := rows > max(t.EstimatedRows, minAnalysedRows); hasGrown && t.IsOwned {
+		err := connect.ExecScript(ctx, tx,
+			"SET LOCAL client_min_messages TO error",
+			"ANALYZE (SKIP_LOCKED) "+t.Name,
+			"SET LOCAL client_min_messages TO DEFAULT")
+		if err != nil {
+			return err
+		}
+	}
+	return AdvanceSequences(ctx, tx, t.Name)
+}

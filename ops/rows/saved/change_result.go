@@ -6,7 +6,6 @@ type ChangeResult struct {
 	Rows           int64                   // without those that triggers have changed
 	Tables         []relation.ChangedTable // that the statement or dbbot has written itself, without foreign keys
 	Cascaded       []relation.ChangedTable // the rows that foreign keys have deleted with those of a statement
-	RemovedRows    int64                   // among them, those that an undo has deleted
 	Inserted       []InsertedRows          // among them, those that an undo or a restore has brought back
 	TriggerChanges []TriggerChange         // of other rows
 	AlteredRows    int64                   // restored rows that have other values than dbbot gave them
@@ -21,6 +20,36 @@ type ChangeResult struct {
 	Differences []relation.TableDifference
 
 	Unreferenced []string // the selected tables whose rows have returned, and to which no foreign key refers
+
+	Writes  []Write // of each statement
+	Outcome Outcome // of an undo
+}
+
+// Write is what a statement has set in existing rows. The names of the columns have no quotes.
+type Write struct {
+	Table     string
+	Columns   []string // empty for a DELETE and a plain INSERT
+	Converted []string // see ListConvertedColumns
+}
+
+func (c *ChangeResult) listAssignedColumns(t *relation.Table) (columns []string) {
+	for _, write := range c.Writes {
+		if write.Table == t.Name {
+			columns = append(columns, write.Columns...)
+		}
+	}
+	return columns
+}
+
+// countReturnedRows sets the numbers that an undo has in common with other changes.
+func (c *ChangeResult) countReturnedRows() {
+	c.Rows = SumRows(c.Outcome.Returned)
+	c.Tables = c.Outcome.ListReturnedTables()
+	for _, count := range c.Outcome.Returned {
+		if count.Kind == Deleted {
+			c.Inserted = append(c.Inserted, InsertedRows{Table: count.Table.FormatKey(), Rows: count.Rows})
+		}
+	}
 }
 
 type InsertedRows struct {
@@ -31,7 +60,7 @@ type InsertedRows struct {
 // SkippedRows is rows that cannot be restored.
 type SkippedRows struct {
 	relation.ChangedTable
-	MissingParent string // the table of the missing rows to which they refer; empty if other rows have their unique values
+	MissingParent string // the table of their missing parents; empty if other rows have their unique values
 
 	// These describe the first conflict of unique values, if there is one.
 	UniqueColumns string // with commas between them

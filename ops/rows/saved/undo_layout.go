@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	"github.com/jackc/pgx/v5"
 
@@ -14,64 +15,96 @@ import (
 
 const layoutVersion = 1
 
-// SavedLayout identifies the columns of the saved rows. A renamed column keeps its number, and PostgreSQL never gives
+// savedLayout identifies the columns of the saved rows. A renamed column keeps its number, and PostgreSQL never gives
 // the number of a dropped column to another one. The layout is the comment of the undo table, as JSON.
-type SavedLayout struct {
+type savedLayout struct {
 	Version int                    `json:"version"` // zero if an older version has saved the rows
 	OID     int64                  `json:"oid"`     // of the undo table
-	Tables  map[string]TableLayout `json:"tables"`
+	Tables  map[string]tableLayout `json:"tables"`
 
-	isRestored bool // a dump was restored since, which gives tables other OIDs and columns other numbers
+	// These are empty for a restore, an undo, and the rows of versions up to 0.20.
+	HasStatements bool     `json:"statements,omitempty"` // Assignments has all that they have set
+	Snapshot      Snapshot `json:"snapshot,omitempty"`   // after the first statements
+
+	// Unfit has the derived rows that an undo has named. Its own undo skips the same triggers.
+	Unfit []unfitRows `json:"unfit,omitempty"`
+
+	present    Snapshot // at the time of the reading
+	isRestored bool     // a dump was restored since, which gives tables other OIDs and columns other numbers
 }
 
-type TableLayout struct {
+type unfitRows struct {
+	Table TableName `json:"table"`
+	Rows  int64     `json:"rows"`
+	Keys  []string  `json:"keys,omitempty"`
+}
+
+func (u unfitRows) toCount() Count {
+	return Count{Table: u.Table, Reason: MissesTrigger, Rows: u.Rows, Keys: u.Keys, IsDerived: true, IsUpperLimit: true}
+}
+
+type tableLayout struct {
 	OID     int64          `json:"oid"`
 	Numbers map[string]int `json:"columns"` // of all columns, by their names
+
+	Assignments [][]string `json:"assigned,omitempty"`  // the columns that one statement has set
+	Converted   []string   `json:"converted,omitempty"` // see ListConvertedColumns
 }
 
-// ReadLayout returns a layout without tables if the undo table has none that this version can read.
-func (u UndoTable) ReadLayout(ctx context.Context, tx *pgx.Conn) (SavedLayout, error) {
+// readLayout returns a layout without tables if the undo table has none that this version can read.
+func (u UndoTable) readLayout(ctx context.Context, tx *pgx.Conn) (savedLayout, error) {
 	const layoutSQL = `SELECT $1::regclass::oid::bigint,
-		coalesce(pg_catalog.obj_description($1::regclass, 'pg_class'), '')`
+		coalesce(pg_catalog.obj_description($1::regclass, 'pg_class'), ''), ` + SnapshotSQL
 	var oid int64
 	var comment string
-	if err := tx.QueryRow(ctx, connect.MarkOwnQuery(layoutSQL), u.String()).Scan(&oid, &comment); err != nil {
-		return SavedLayout{}, err
+	var present Snapshot
+	if err := tx.QueryRow(ctx, connect.MarkOwnQuery(layoutSQL), u.String()).Scan(&oid, &comment, &present); err != nil {
+		return savedLayout{}, err
 	}
 
-	var layout SavedLayout
+	var layout savedLayout
 	if json.Unmarshal([]byte(comment), &layout) != nil || layout.Version != layoutVersion {
-		return SavedLayout{OID: oid}, nil
+		return savedLayout{OID: oid, present: present}, nil
 	}
 	layout.isRestored = layout.OID != oid
 	return layout, nil
 }
 
 // recordLayout records the columns that the tables have now. The undo table must have no earlier rows.
-func (u UndoTable) recordLayout(ctx context.Context, tx *pgx.Conn, tables []*relation.Table) error {
-	layout, err := u.ReadLayout(ctx, tx)
+func (u UndoTable) recordLayout(
+	ctx context.Context, tx *pgx.Conn, tables []*relation.Table, result ChangeResult,
+) error {
+	layout, err := u.readLayout(ctx, tx)
 	if err != nil {
 		return err
 	}
 
 	layout.Version = layoutVersion
-	layout.Tables = map[string]TableLayout{}
+	layout.Tables = map[string]tableLayout{}
 	for _, t := range tables {
 		layout.addColumnsOf(t)
 	}
+	for _, count := range ops.Filter(result.Outcome.Named, func(c Count) bool { return c.IsDerived }) {
+		layout.Unfit = append(layout.Unfit, unfitRows{Table: count.Table, Rows: count.Rows, Keys: count.Keys})
+	}
+	if len(result.Writes) > 0 {
+		layout.HasStatements = true
+		layout.Snapshot = layout.present
+	}
+	layout.addWrites(result.Writes)
 	return u.writeLayout(ctx, tx, layout)
 }
 
 // extendLayout records the columns of a further statement of a series. It returns an *ops.Error if its rows would
 // have a column under another name than the earlier rows, or another column under the same name.
-func (u UndoTable) extendLayout(ctx context.Context, tx *pgx.Conn, tables []*relation.Table) error {
-	layout, err := u.ReadLayout(ctx, tx)
+func (u UndoTable) extendLayout(ctx context.Context, tx *pgx.Conn, tables []*relation.Table, writes []Write) error {
+	layout, err := u.readLayout(ctx, tx)
 	if err != nil || layout.Tables == nil {
 		return err
 	}
 
 	for _, t := range tables {
-		if layout.HasNumbersOf(t) && layout.Tables[t.Name].conflictsWith(t) {
+		if layout.hasNumbersOf(t) && layout.Tables[t.Name].conflictsWith(t) {
 			return &ops.Error{
 				Message: "A column of " + ops.PrintableName(t.Name) + " was renamed or replaced during the series, " +
 					"so dbbot could not undo the whole series. Nothing was changed.",
@@ -80,10 +113,11 @@ func (u UndoTable) extendLayout(ctx context.Context, tx *pgx.Conn, tables []*rel
 		}
 		layout.addColumnsOf(t)
 	}
+	layout.addWrites(writes)
 	return u.writeLayout(ctx, tx, layout)
 }
 
-func (u UndoTable) writeLayout(ctx context.Context, tx *pgx.Conn, layout SavedLayout) error {
+func (u UndoTable) writeLayout(ctx context.Context, tx *pgx.Conn, layout savedLayout) error {
 	encoded, err := json.Marshal(layout)
 	if err != nil {
 		return err
@@ -91,22 +125,40 @@ func (u UndoTable) writeLayout(ctx context.Context, tx *pgx.Conn, layout SavedLa
 	return connect.ExecScript(ctx, tx, fmt.Sprintf("COMMENT ON TABLE %s IS %s", u, ops.QuoteLiteral(string(encoded))))
 }
 
-func (s SavedLayout) addColumnsOf(t *relation.Table) {
+func (s savedLayout) addColumnsOf(t *relation.Table) {
 	if _, isKnown := s.Tables[t.Name]; !isKnown {
-		s.Tables[t.Name] = TableLayout{OID: t.OID, Numbers: map[string]int{}}
+		s.Tables[t.Name] = tableLayout{OID: t.OID, Numbers: map[string]int{}}
 	}
 	for _, c := range t.Columns {
 		s.Tables[t.Name].Numbers[c.Name] = c.Number
 	}
 }
 
-// HasNumbersOf reports whether the recorded numbers are those of this table. They are not if it was created again.
-func (s SavedLayout) HasNumbersOf(t *relation.Table) bool {
+func (s savedLayout) addWrites(writes []Write) {
+	for _, write := range writes {
+		t, hasRows := s.Tables[write.Table]
+		isKnown := slices.ContainsFunc(t.Assignments, func(known []string) bool {
+			return slices.Equal(known, write.Columns)
+		})
+		if !hasRows || len(write.Columns) == 0 {
+			continue
+		}
+
+		if !isKnown {
+			t.Assignments = append(t.Assignments, write.Columns)
+		}
+		t.Converted = ops.AppendNew(t.Converted, write.Converted...)
+		s.Tables[write.Table] = t
+	}
+}
+
+// hasNumbersOf reports whether the recorded numbers are those of this table. They are not if it was created again.
+func (s savedLayout) hasNumbersOf(t *relation.Table) bool {
 	return !s.isRestored && s.Tables[t.Name].OID == t.OID
 }
 
-// FindName returns the name that the column with this number had, or "" for a new column.
-func (t TableLayout) FindName(number int) string {
+// findName returns the name that the column with this number had, or "" for a new column.
+func (t tableLayout) findName(number int) string {
 	for name, recorded := range t.Numbers {
 		if recorded == number {
 			return name
@@ -115,10 +167,10 @@ func (t TableLayout) FindName(number int) string {
 	return ""
 }
 
-func (t TableLayout) conflictsWith(live *relation.Table) bool {
+func (t tableLayout) conflictsWith(live *relation.Table) bool {
 	for _, c := range live.Columns {
 		_, isNameTaken := t.Numbers[c.Name]
-		name := t.FindName(c.Number)
+		name := t.findName(c.Number)
 		if name != c.Name && (name != "" || isNameTaken) {
 			return true
 		}

@@ -23,8 +23,15 @@ func NewMigrationUndoTable(request int64, requestedAt time.Time, step int) UndoT
 }
 
 // CreateForMigration creates the empty table for rows of these tables, which must still exist.
-func (u UndoTable) CreateForMigration(ctx context.Context, tx *pgx.Conn, names []string) (isUnlogged bool, _ error) {
-	c := relation.NewCatalog(tx, relation.MaxRows)
+func (u UndoTable) CreateForMigration(ctx context.Context, tx *pgx.Conn, names []TableName) (isUnlogged bool, _ error) {
+	return u.createForTables(ctx, relation.NewCatalog(tx, relation.MaxRows), names)
+}
+
+func (u UndoTable) createForTables(
+	ctx context.Context, c *relation.Catalog, tableNames []TableName,
+) (isUnlogged bool, _ error) {
+	tx := c.Conn
+	names := ops.Map(tableNames, func(name TableName) string { return string(name) })
 	if err := c.ReadNamedTables(ctx, names); err != nil {
 		return false, err
 	}
@@ -50,7 +57,7 @@ func (u UndoTable) CreateForMigration(ctx context.Context, tx *pgx.Conn, names [
 	if isUnlogged, err = publication.ExcludeTable(ctx, tx, u.String()); err != nil {
 		return false, err
 	}
-	if err := u.recordLayout(ctx, tx, tables); err != nil {
+	if err := u.recordLayout(ctx, tx, tables, ChangeResult{}); err != nil {
 		return false, err
 	}
 	return isUnlogged, SetReaders(ctx, tx, u.String(), names)

@@ -72,7 +72,7 @@ const presentNamesSQL = `SELECT present::regclass::text
 
 // listPresentTableNames returns the tables of the saved rows. It follows renames, and omits dropped tables.
 func (u UndoTable) listPresentTableNames(ctx context.Context, tx *pgx.Conn) ([]string, error) {
-	layout, err := u.ReadLayout(ctx, tx)
+	layout, err := u.readLayout(ctx, tx)
 	if err != nil {
 		return nil, err
 	}

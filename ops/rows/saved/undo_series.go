@@ -19,7 +19,8 @@ func (u UndoTable) ReadSeriesChanges(ctx context.Context, tx *pgx.Conn) ([]relat
 	if err != nil || !exists { // no statement has run
 		return nil, err
 	}
-	found, _ := tx.Query(ctx, "SELECT relation, sum(changes)::bigint FROM "+u.String()+" GROUP BY relation ORDER BY relation")
+	found, _ := tx.Query(ctx,
+		"SELECT relation, sum(changes)::bigint FROM "+u.String()+" GROUP BY relation ORDER BY relation")
 	changed, err := pgx.CollectRows(found, pgx.RowToStructByPos[relation.ChangedTable])
 	if err == nil && len(changed) == 0 {
 		err = u.CheckNotLost(ctx, tx)
@@ -46,8 +47,8 @@ func (u UndoTable) prepareSeriesTable(ctx context.Context, tx *pgx.Conn, series 
 	return existed, err
 }
 
-// addToSeriesSQL merges the whole rows of a request into those of its series. A value can change several times. Then its oldest state
-// is restored, unless somebody else has changed it in between.
+// addToSeriesSQL merges the whole rows of a request into those of its series. A value can change several times. Then
+// its oldest state is restored, unless somebody else has changed it in between.
 const addToSeriesSQL = `INSERT INTO %[1]s AS kept (n, relation, key, was, became) OVERRIDING SYSTEM VALUE
 	SELECT n + (SELECT coalesce(max(n), 0) FROM %[1]s), relation, key, was, became FROM %[2]s ORDER BY n
 	ON CONFLICT (relation, key) DO UPDATE SET became = excluded.became, changes = kept.changes + 1,
@@ -55,7 +56,7 @@ const addToSeriesSQL = `INSERT INTO %[1]s AS kept (n, relation, key, was, became
 			SELECT coalesce(pg_catalog.jsonb_object_agg(c.key, c.value), '{}') FROM pg_catalog.jsonb_each(kept.was) c
 			WHERE kept.became -> c.key = excluded.was -> c.key) END`
 
-func (u UndoTable) AddToSeries(ctx context.Context, c *relation.Catalog, series UndoTable) error {
+func (u UndoTable) AddToSeries(ctx context.Context, c *relation.Catalog, series UndoTable, writes []Write) error {
 	hasEarlierRows, err := u.prepareSeriesTable(ctx, c.Conn, series)
 	if err != nil {
 		return err
@@ -70,7 +71,7 @@ func (u UndoTable) AddToSeries(ctx context.Context, c *relation.Catalog, series 
 		return err
 	}
 	if hasEarlierRows {
-		return series.extendLayout(ctx, c.Conn, tables)
+		return series.extendLayout(ctx, c.Conn, tables, writes)
 	}
-	return series.recordLayout(ctx, c.Conn, tables)
+	return series.recordLayout(ctx, c.Conn, tables, ChangeResult{Writes: writes})
 }

@@ -23,11 +23,13 @@ const (
 	MaxUndoBytes       = 256 << 20
 	maxUndoBytesPerRow = 1 << 10
 
-	Schema, undoTablePrefix = ownership.RecordSchema, ownership.UndoTablePrefix
+	Schema          = ownership.RecordSchema
+	undoTablePrefix = ownership.UndoTablePrefix
 )
 
 // UndoTable is the table with the saved rows of one request: before the change (was) and after it (became). was is null for a new row, and
-// became for a deleted one. If the request has only updated rows of a table, both have only the columns that differ in some row.
+// became for a deleted one. If the request has only updated rows of a table, both have only the columns that it has
+// set, or that differ in some row.
 type UndoTable struct {
 	Request     int64
 	RequestedAt time.Time `json:"Asked"` // the number may repeat in another installation, so the table's name contains the time too
@@ -99,7 +101,7 @@ func (u UndoTable) RecordChange(
 		if err := change(ctx, c); err != nil {
 			return err
 		}
-		return u.keepDifferences(ctx, c, max(MaxUndoBytes, result.Rows*maxUndoBytesPerRow))
+		return u.keepDifferences(ctx, c, result)
 	}
 }
 
@@ -145,7 +147,7 @@ func (u UndoTable) SaveRelatedRows(ctx context.Context, watch *TriggerWatch, cha
 }
 
 // keepDifferences replaces the undo table by one with what the change has changed. An UPDATE would not free the space of the rest.
-func (u UndoTable) keepDifferences(ctx context.Context, c *relation.Catalog, maxBytes int64) error {
+func (u UndoTable) keepDifferences(ctx context.Context, c *relation.Catalog, result *ChangeResult) error {
 	c.Progress.BeginPhase(relation.KeepingPhase, 0)
 	tables, err := u.ListTables(ctx, c)
 	if err != nil {
@@ -162,7 +164,7 @@ func (u UndoTable) keepDifferences(ctx context.Context, c *relation.Catalog, max
 	}
 
 	for _, t := range tables {
-		if err := u.keepDifferencesOfTable(ctx, c.Conn, t, wholeRows); err != nil {
+		if err := u.keepDifferencesOfTable(ctx, c.Conn, t, wholeRows, result.listAssignedColumns(t)); err != nil {
 			return err
 		}
 	}
@@ -170,10 +172,10 @@ func (u UndoTable) keepDifferences(ctx context.Context, c *relation.Catalog, max
 	if err := connect.ExecScript(ctx, c.Conn, "DROP TABLE "+wholeRows, u.AddKeySQL()); err != nil {
 		return err
 	}
-	if err := u.CheckSize(ctx, c.Conn, maxBytes); err != nil {
+	if err := u.CheckSize(ctx, c.Conn, max(MaxUndoBytes, result.Rows*maxUndoBytesPerRow)); err != nil {
 		return err
 	}
-	if err := u.recordLayout(ctx, c.Conn, tables); err != nil {
+	if err := u.recordLayout(ctx, c.Conn, tables, *result); err != nil {
 		return err
 	}
 	return SetReaders(ctx, c.Conn, u.String(), relation.ListTableNames(tables))
@@ -202,7 +204,7 @@ func (u UndoTable) ListTables(ctx context.Context, c *relation.Catalog) (tables 
 
 // keepDifferencesOfTable copies the saved rows of a table, with what they have become.
 func (u UndoTable) keepDifferencesOfTable(
-	ctx context.Context, tx *pgx.Conn, t *relation.Table, wholeRows string,
+	ctx context.Context, tx *pgx.Conn, t *relation.Table, wholeRows string, assigned []string,
 ) error {
 	const foundSQL = "(SELECT n, key, was, %s AS became FROM %s k WHERE relation = $1 OFFSET 0) found"
 	rowsSQL := fmt.Sprintf(foundSQL, t.CurrentRowSQL(t.SavedColumns()), wholeRows)
@@ -211,6 +213,7 @@ func (u UndoTable) keepDifferencesOfTable(
 	if err != nil {
 		return err
 	}
+	omitted = ops.Subtract(omitted, assigned) // they return together
 
 	const keepSQL = "INSERT INTO %s SELECT n, $1, key, was - $2::text[], became - $2::text[] FROM %s"
 	_, err = relation.ByLookups.Exec(ctx, tx, fmt.Sprintf(keepSQL, u, rowsSQL), t.Name, append([]string{}, omitted...))
@@ -336,7 +339,7 @@ func (u UndoTable) CheckNotLost(ctx context.Context, tx *pgx.Conn) error {
 		return err
 	}
 
-	layout, err := u.ReadLayout(ctx, tx)
+	layout, err := u.readLayout(ctx, tx)
 	if err != nil || len(layout.Tables) == 0 {
 		return err
 	}

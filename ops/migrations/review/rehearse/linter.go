@@ -42,9 +42,9 @@ func (t *Trace) AddToSteps(steps []lint.ParsedStep) {
 func describeSaving(r *reverse.Reverse) lint.Saving {
 	locks := ops.Map(r.ListCopiedTables(), func(t reverse.SavedTable) locking.Lock {
 		if t.BlocksReads {
-			return locking.Lock{Relation: t.FormatKey(), Mode: locking.AccessExclusive}
+			return locking.Lock{Relation: t.Name.FormatKey(), Mode: locking.AccessExclusive}
 		}
-		return locking.Lock{Relation: t.FormatKey(), Mode: locking.Exclusive}
+		return locking.Lock{Relation: t.Name.FormatKey(), Mode: locking.Exclusive}
 	})
 	return lint.Saving{
 		Locks:           locks,

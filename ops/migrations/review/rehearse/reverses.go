@@ -202,7 +202,7 @@ func (r *rehearsalRun) checkMayDropTriggers(prepared *reverse.Reverse) error {
 }
 
 func (r *rehearsalRun) checkWritesNoStandIn(prepared *reverse.Reverse) error {
-	isStandIn := func(t reverse.SavedTable) bool { return slices.Contains(r.standInMembers, t.Name) }
+	isStandIn := func(t reverse.SavedTable) bool { return slices.Contains(r.standInMembers, string(t.Name)) }
 	if slices.ContainsFunc(prepared.Tables, isStandIn) {
 		return &ops.Error{Message: actsOutsideReason}
 	}
@@ -270,8 +270,9 @@ func (r *rehearsalRun) proveReverse(
 	ctx context.Context, file reverse.File, prepared *reverse.Reverse,
 ) (proved *reverse.Reverse, err error) {
 	for _, table := range prepared.Tables { // the role may own the copy of a table that is another role's
-		if lacking := r.real.unownedTables[table.Name]; lacking != "" {
-			if _, err := r.conn.Exec(ctx, "REVOKE "+lacking+" ON "+table.Name+" FROM CURRENT_USER"); err != nil {
+		name := string(table.Name)
+		if lacking := r.real.unownedTables[name]; lacking != "" {
+			if _, err := r.conn.Exec(ctx, "REVOKE "+lacking+" ON "+name+" FROM CURRENT_USER"); err != nil {
 				return nil, err
 			}
 		}

@@ -1,4 +1,4 @@
-package fromcopy
+package relation
 
 import (
 	"slices"

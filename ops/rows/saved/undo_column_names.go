@@ -1,4 +1,4 @@
-package fromcopy
+package saved
 
 import (
 	"context"
@@ -10,7 +10,6 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/rows/relation"
-	"github.com/dbbot/dbbot/ops/rows/saved"
 )
 
 // The numbers of the saved columns are unknown if an older version has saved the rows, or if the table was created
@@ -37,8 +36,8 @@ const alteredColumnsSQL = `SELECT pg_catalog.count(*) FILTER (WHERE attisdropped
 		WHERE attrelid IN ($1::regclass, $2::regclass) AND attname = 'ctid' AND pg_catalog.age(xmin) >= 0)`
 
 // matchColumnsByName returns an *ops.Error if values that must return may belong to another column now.
-func matchColumnsByName(
-	ctx context.Context, u saved.UndoTable, tx *pgx.Conn, layout saved.TableLayout, t *relation.Table, saved savedTable,
+func (u UndoTable) matchColumnsByName(
+	ctx context.Context, tx *pgx.Conn, layout tableLayout, t *relation.Table, saved savedNames,
 ) (columnMatch, error) {
 	evidence := nameEvidence{
 		all:     ops.Map(t.Columns, func(c relation.Column) string { return c.Name }),
@@ -65,7 +64,7 @@ func matchColumnsByName(
 
 		isEmptyAndGone := !hasValues && slices.Contains(evidence.missing, name) && evidence.hasOnlyEarlierNames()
 		if isNeeded && !isEmptyAndGone {
-			return columnMatch{}, unclearColumnError(u, t, name)
+			return columnMatch{}, u.unclearColumnError(t, name)
 		}
 	}
 	return columnMatch{dropped: evidence.missing, added: evidence.listNewNames()}, nil
@@ -98,15 +97,15 @@ func (n nameEvidence) listNewNames() []string {
 	return ops.Subtract(n.live, n.earlier)
 }
 
-func unclearColumnError(u saved.UndoTable, t *relation.Table, name string) error {
+func (u UndoTable) unclearColumnError(t *relation.Table, name string) error {
 	const message = "dbbot cannot tell whether the column %s of %s was renamed or dropped, so it restores no row."
 	return &ops.Error{
 		Message: fmt.Sprintf(message, ops.PrintableName(name), ops.PrintableName(t.Name)),
 		Hint: "The rows were saved by an older version, or before their table was created again. " +
-			"Use /db restore to get them from a backup. " + describeLocation(u),
+			"Use /db restore to get them from a backup. " + u.describeLocation(),
 	}
 }
 
-func describeLocation(u saved.UndoTable) string {
+func (u UndoTable) describeLocation() string {
 	return "The saved rows are in " + u.String() + ", as JSON."
 }

@@ -1,4 +1,4 @@
-package fromcopy
+package saved
 
 import (
 	"context"
@@ -9,7 +9,6 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/rows/relation"
-	"github.com/dbbot/dbbot/ops/rows/saved"
 )
 
 // OmittedColumn is a dropped column whose saved values an undo does not restore.
@@ -35,10 +34,10 @@ type columnMatch struct {
 }
 
 // matchColumnsByNumber needs a layout that was recorded for this very table.
-func matchColumnsByNumber(layout saved.TableLayout, t *relation.Table, savedNames []string) (match columnMatch) {
+func matchColumnsByNumber(layout tableLayout, t *relation.Table, savedNames []string) (match columnMatch) {
 	var remaining []string
 	for _, c := range t.Columns {
-		savedName := layout.FindName(c.Number)
+		savedName := layout.findName(c.Number)
 		switch {
 		case savedName == "" && !c.IsGenerated:
 			match.added = append(match.added, c.Name)
@@ -87,69 +86,52 @@ func (c columnMatch) liveObjectSQL(field string, savedNames []string) string {
 // $2 through the request.
 const needsColumnSQL = "relation = $1 AND was IS NOT NULL AND was -> $2::text IS DISTINCT FROM became -> $2::text"
 
-// describeColumnChanges must run after the plan, which removes the rows that cannot return.
-func describeColumnChanges(
-	ctx context.Context, u saved.UndoTable, tx *pgx.Conn, saved savedRows,
+// describeColumnChanges returns an *ops.Error if the rows lack a value that they need.
+func (s source) describeColumnChanges(
+	ctx context.Context, tx *pgx.Conn, u UndoTable, t Table, forecast Outcome,
 ) (ColumnChanges, error) {
-	changes := ColumnChanges{Table: saved.table.Name}
-	if saved.kinds()&relation.Inserts != 0 {
-		changes.Added = saved.match.added
+	changes := ColumnChanges{Table: s.live.Name}
+	returnsWholeRows := forecast.countReturnedOf(t, Deleted) > 0
+	if returnsWholeRows {
+		changes.Added = s.match.added
+		if err := s.checkRequiredColumns(); err != nil {
+			return changes, err
+		}
 	}
 
-	changes.Renamed = ops.Filter(saved.match.renamed, func(r relation.Rename) bool {
-		return slices.ContainsFunc(saved.groups, func(g *writeGroup) bool {
-			return g.rows.Count > 0 && slices.Contains(g.columns, r.New)
-		})
+	changes.Renamed = ops.Filter(s.match.renamed, func(r relation.Rename) bool {
+		return returnsWholeRows || slices.Contains(t.UpdatedColumns, r.New)
 	})
 
-	for _, name := range saved.match.dropped {
-		rows, values, err := countOmittedValues(ctx, u, tx, saved, name)
+	for _, name := range s.match.dropped {
+		const omittedSQL = `SELECT count(*), count(was ->> $2::text) FROM %s
+			WHERE %s AND (became IS NOT NULL OR ctid IN (SELECT k.ctid FROM %s k WHERE NOT EXISTS (%s)))`
+		sql := fmt.Sprintf(omittedSQL, u, needsColumnSQL, t.sourceSQL, t.buildLookupSQL(""))
+
+		found := relation.ByOneScan.Query(ctx, tx, sql, s.live.Name, name)
+		omitted, err := pgx.CollectOneRow(found, pgx.RowToStructByPos[struct{ Rows, Values int64 }])
 		if err != nil {
 			return changes, err
 		}
-		if rows > 0 {
-			changes.Omitted = append(changes.Omitted, OmittedColumn{saved.table.Name, name, values})
+		if omitted.Rows > 0 {
+			changes.Omitted = append(changes.Omitted, OmittedColumn{s.live.Name, name, omitted.Values})
 		}
 	}
 	return changes, nil
 }
 
-// countOmittedValues counts the updated and the returning rows that need a dropped column, and their values in it.
-func countOmittedValues(
-	ctx context.Context, u saved.UndoTable, tx *pgx.Conn, saved savedRows, column string,
-) (rows, values int64, err error) {
-	const omittedSQL = "SELECT %s, became IS NOT NULL, was ->> $2::text IS NOT NULL FROM %s t WHERE %s"
-	found := relation.ByLookups.Query(ctx, tx,
-		fmt.Sprintf(omittedSQL, relation.AddressSQL, u, needsColumnSQL), saved.table.Name, column)
-
-	var address relation.RowAddress
-	var isUpdated, hasValue bool
-	_, err = pgx.ForEachRow(found, address.ScanTargets(&isUpdated, &hasValue), func() error {
-		if !isUpdated && saved.findGroupOf(address) == nil {
-			return nil
-		}
-
-		rows++
-		if hasValue {
-			values++
-		}
-		return nil
-	})
-	return rows, values, err
-}
-
 // checkRequiredColumns returns an *ops.Error if PostgreSQL would refuse the returning rows for lack of a value.
-func (s savedRows) checkRequiredColumns() error {
-	mayGetValuesFromTrigger := !s.table.IsOwned && len(s.table.Triggers) > 0
-	if s.kinds()&relation.Inserts == 0 || mayGetValuesFromTrigger {
+func (s source) checkRequiredColumns() error {
+	mayGetValuesFromTrigger := !s.live.IsOwned && len(s.live.Triggers) > 0
+	if mayGetValuesFromTrigger {
 		return nil
 	}
 
-	for _, name := range ops.Subtract(s.table.WritableColumns(), s.columns) {
-		if s.table.FindColumn(name).IsRequired() {
+	for _, name := range ops.Subtract(s.live.WritableColumns(), s.listColumns()) {
+		if s.live.FindColumn(name).IsRequired() {
 			return &ops.Error{
 				Message: fmt.Sprintf("The rows cannot return, because the column %s of %s is new and required.",
-					ops.PrintableName(name), ops.PrintableName(s.table.Name)),
+					ops.PrintableName(name), ops.PrintableName(s.live.Name)),
 				Hint: "Give that column a default, or allow NULL in it. Then request the undo again.",
 			}
 		}

@@ -1,0 +1,256 @@
+package reverse
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/pg/script"
+	"github.com/dbbot/dbbot/ops/pg/toolhistory"
+	"github.com/dbbot/dbbot/ops/rows/relation"
+	"github.com/dbbot/dbbot/ops/rows/saved"
+)
+
+// UndoObserver follows a reverse through its run, as an apply.Observer. It takes the reverse's locks first, and then
+// looks at what the application has written until that moment. It saves the values that the reverse drops.
+type UndoObserver struct {
+	reverse  *Reverse
+	newer    []*Reverse // that the request undoes before
+	all      []*Reverse
+	forecast LaterWrites
+
+	table     saved.UndoTable
+	savedUpTo saved.Snapshot // people have accepted the loss of earlier values, or a backup has them
+
+	watched []int // the statement after the locks of the saved rows, if their conversions must be counted
+
+	named, converted []saved.Count // in the last attempt
+}
+
+// UndoRun is a request that runs reverses.
+type UndoRun struct {
+	Request     int64
+	RequestedAt time.Time
+	Reverses    []*Reverse // newest first
+
+	DestroysValues bool // its card has said that it drops values which were written since
+}
+
+func (u UndoRun) nameTable(reverse int) saved.UndoTable {
+	return saved.NewMigrationUndoTable(u.Request, u.RequestedAt, reverse)
+}
+
+// PrepareObservers returns an observer for each reverse. It runs in a read-only transaction before the backup.
+func (u UndoRun) PrepareObservers(ctx context.Context, tx *pgx.Conn) (observers []*UndoObserver, _ error) {
+	var savedUpTo saved.Snapshot
+	if u.DestroysValues {
+		row := tx.QueryRow(ctx, connect.MarkOwnQuery("SELECT "+saved.EarlySnapshotSQL))
+		if err := row.Scan(&savedUpTo); err != nil {
+			return nil, err
+		}
+	}
+
+	forecasts, err := countLaterWrites(ctx, tx, u.Reverses)
+	for i, forecast := range forecasts {
+		observers = append(observers, &UndoObserver{
+			reverse:   u.Reverses[i],
+			newer:     u.Reverses[:i],
+			all:       u.Reverses,
+			forecast:  forecast,
+			table:     u.nameTable(i),
+			savedUpTo: savedUpTo,
+		})
+	}
+	return observers, err
+}
+
+// BeginSaving runs before the reverse's statements, at each attempt.
+func (u *UndoObserver) BeginSaving(ctx context.Context, tx *pgx.Conn, resetSQL string) error {
+	u.named = nil
+	u.converted = u.forecast.Rows.ListNamed(saved.UnderConversion)
+	additions, rules := u.chooseSearches()
+	if len(additions)+len(rules) == 0 {
+		return nil
+	}
+
+	tables := ops.Map(additions, func(a Addition) string { return string(a.Table) })
+	for _, rule := range rules {
+		tables = append(tables, string(rule.Table))
+	}
+	lockSQL := "LOCK TABLE " + strings.Join(ops.AppendNew(nil, tables...), ", ") + " IN ACCESS EXCLUSIVE MODE"
+	if err := connect.ExecScript(ctx, tx, lockSQL, connect.TransactionSettingsSQL(textSettings)); err != nil {
+		return err
+	}
+
+	c := newCounter(tx, u.all)
+	for _, rule := range rules {
+		u.named = saved.AppendCount(u.named, c.countRowsUnder(ctx, u.reverse, rule))
+	}
+	if err := cmp.Or(c.Err, u.saveLateRows(ctx, c, additions)); err != nil {
+		return err
+	}
+	return connect.ExecScript(ctx, tx, resetSQL)
+}
+
+// chooseSearches returns what can be searched under the locks. For the rest, the forecast remains: a search took too
+// long, needs no lock, or would count the rows that the request itself has written by then.
+func (u *UndoObserver) chooseSearches() (additions []Addition, rules []ChangedRule) {
+	for _, a := range u.reverse.Additions {
+		if !slices.Contains(u.forecast.slowAdditions, a.String()) {
+			additions = append(additions, a)
+			continue
+		}
+		unsaved := a.newCount()
+		unsaved.Reason = saved.WrittenLate
+		unsaved.IsUnknown = true
+		u.named = append(u.named, unsaved)
+	}
+
+	for i, rule := range u.reverse.Rules {
+		count := u.forecast.underRules[i]
+		if rule.IsLocked && !count.isSlow && !u.isRewritten(rule.Table) {
+			rules = append(rules, rule)
+		} else {
+			u.named = saved.AppendCount(u.named, count.Count)
+		}
+	}
+	return additions, rules
+}
+
+// saveLateRows searches all additions in one round trip, because the application waits.
+func (u *UndoObserver) saveLateRows(ctx context.Context, c *counter, additions []Addition) error {
+	if len(additions) == 0 {
+		return nil
+	}
+
+	isLateSQL := c.buildIsLaterSQL("t") + " AND " + u.savedUpTo.BuildIsLaterSQL("t")
+	sums := make([]additionSum, len(additions))
+	var batch pgx.Batch
+	for i, a := range additions {
+		batch.Queue(connect.MarkOwnQuery(a.buildSumSQL(isLateSQL))).QueryRow(connect.ScanInto(sums[i].listTargets()...))
+	}
+	if err := c.Tx.SendBatch(ctx, &batch).Close(); err != nil {
+		return fmt.Errorf("search for late values: %w", err)
+	}
+
+	var late []saved.LateRows
+	for i, a := range additions {
+		if sums[i].checksum == a.Checksum {
+			continue
+		}
+		if sums[i].laterRows > 0 {
+			conditionSQL := a.buildHasValueSQL() + " AND " + isLateSQL
+			late = append(late, saved.LateRows{Table: a.Table, Column: a.Column, ConditionSQL: conditionSQL})
+		}
+
+		removed := a.newCount()
+		removed.Reason = saved.RemovedSince
+		removed.Rows = a.Rows - sums[i].rows
+		u.named = saved.AppendCount(u.named, removed)
+	}
+
+	if len(late) == 0 {
+		return nil
+	}
+	return u.table.SaveLateRows(ctx, c.Tx, late)
+}
+
+// WatchScript takes the reverse as it runs. It prepares to count the rows of converted columns again under the locks,
+// unless that is slow, or the request itself has written rows of the table by then.
+func (u *UndoObserver) WatchScript(file script.Script) {
+	converted := ops.Filter(u.reverse.Tables, func(t SavedTable) bool { return len(t.Converted) > 0 })
+	locks := u.reverse.describeRows(Choices{}).ListLocks()
+	isSlow := slices.ContainsFunc(u.forecast.Rows.ListNamed(saved.UnderConversion), isUnknown)
+	isRewritten := slices.ContainsFunc(converted, func(t SavedTable) bool { return u.isRewritten(t.NameAfter) })
+	if len(converted) == 0 || len(locks) == 0 || isSlow || isRewritten || u.reverse.ReplacesEnum {
+		return
+	}
+
+	for i, statement := range file.Statements {
+		if strings.Contains(statement.Text, locks[len(locks)-1]) {
+			u.watched = []int{i + 1}
+		}
+	}
+}
+
+func isUnknown(count saved.Count) bool { return count.IsUnknown }
+
+func (u *UndoObserver) isRewritten(table saved.TableName) bool {
+	return slices.ContainsFunc(u.newer, func(r *Reverse) bool { return r.writesTable(table) })
+}
+
+// ListWatchedStatements returns the statement before which BeforeStatement runs, or none.
+func (u *UndoObserver) ListWatchedStatements() []int { return u.watched }
+
+// BeforeStatement counts the rows of the converted columns.
+func (u *UndoObserver) BeforeStatement(ctx context.Context, tx *pgx.Conn, _ string, _ int, _ script.Statement) error {
+	c := newCounter(tx, u.all)
+	c.SettingsSQL = append(c.SettingsSQL, relation.ByLookups.ListSettings("DEFAULT")...)
+	rows := u.reverse.describeRows(Choices{})
+	rows.Transactions = listTransactions(u.all)
+	u.converted = rows.CountLaterRows(ctx, &c.Counter)
+	return c.Err
+}
+
+// ReadOutcome returns a function for a read-only transaction after the first reverses have run. Without their
+// observers, as after a crash, the outcome has only the rows that are still saved.
+func (u UndoRun) ReadOutcome(
+	finished int, observers []*UndoObserver,
+) func(context.Context, *pgx.Conn) (saved.Outcome, error) {
+	return func(ctx context.Context, tx *pgx.Conn) (outcome saved.Outcome, _ error) {
+		c := newCounter(tx, u.Reverses)
+		for i, r := range u.Reverses[:finished] {
+			rows := r.describeRows(Choices{Older: u.Reverses[i+1:]})
+			if observers == nil {
+				outcome.Named = append(outcome.Named, rows.ReadOutcome(ctx, &c.Counter, saved.Outcome{}).Named...)
+			} else {
+				outcome.Add(rows.ReadOutcome(ctx, &c.Counter, observers[i].forecast.Rows))
+				outcome.Named = slices.Concat(outcome.Named, observers[i].converted, observers[i].named)
+			}
+			outcome.Named = append(outcome.Named, c.countRowsWithoutValue(ctx, r)...)
+
+			late, err := u.nameTable(i).CountLateRows(ctx, tx)
+			if err := cmp.Or(c.Err, err); err != nil {
+				return outcome, err
+			}
+			outcome.Named = append(outcome.Named, late...)
+		}
+		return outcome, nil
+	}
+}
+
+// countRowsWithoutValue names the rows because of which a column has returned without NOT NULL.
+func (c *counter) countRowsWithoutValue(ctx context.Context, r *Reverse) (counts []saved.Count) {
+	for _, t := range r.Tables {
+		for _, column := range r.listRequiredUniqueColumns(t) {
+			found := saved.Count{Table: t.Name, Column: describeName(column.Name), Reason: saved.LacksValue}
+			counts = saved.AppendCount(counts, c.NameLiveRows(ctx, found, t.Name, "t."+column.Name+" IS NULL"))
+		}
+	}
+	return counts
+}
+
+// The rest of apply.Observer has nothing to do for a reverse.
+
+func (u *UndoObserver) BeforeFile(context.Context, *pgx.Conn, toolhistory.TableName) error {
+	return nil
+}
+
+func (u *UndoObserver) AfterFile(context.Context, *pgx.Conn) {}
+
+func (u *UndoObserver) FinishSaving(context.Context, *pgx.Conn, string) error { return nil }
+
+func (u *UndoObserver) AfterStatement(context.Context, *pgx.Conn) error { return nil }
+
+func (u *UndoObserver) WantsRepeat(error) bool { return false }
+
+func (u *UndoObserver) ListTablesToLock() []string { return nil }
+
+func (u *UndoObserver) SkipSaving() {}
