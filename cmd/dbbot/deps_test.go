@@ -145,6 +145,7 @@ func listDependencies(importsByPackage map[string][]string, from string) []strin
 // itself lists all commands.
 var commandPackages = []string{
 	"commands/answer", "commands/command", "commands/parse", "commands/databases", "commands/requests",
+	"commands/savedrows",
 	"commands/backups", "commands/restores", "commands/migrations", "commands/rows", "commands/releases",
 	"commands/problems",
 	"commands/incidents", "commands/causes/errorfacts", "commands/causes", "commands/limits", "commands/weekly",

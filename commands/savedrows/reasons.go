@@ -17,7 +17,7 @@ var causesOfStaying = map[saved.Reason]string{
 	saved.Referenced:   "because other rows refer there now",
 	saved.Taken:        "because later rows have the unique values",
 	saved.Orphaned:     "because the parent is missing",
-	saved.Refused:      "because the constraint {rule} refuses the old values",
+	saved.Refused:      "because of the constraint {rule}",
 }
 
 // reasonFormats have a sentence for each Tense. An empty one is the same as the forecast.

@@ -1,5 +1,5 @@
 // Package savedrows words what an Undo does with rows, on its card and in its result.
-// Migrations and row fixes share it.
+// Migrations and row fixes share it. Read savedrows.go first, and then reasons.go.
 package savedrows
 
 import (

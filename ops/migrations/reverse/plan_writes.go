@@ -192,11 +192,9 @@ func (f fileWrites) listConvertedColumns(t SavedTable) []string {
 	for _, c := range t.ListKey() {
 		key = append(key, ops.UnquoteName(c.Name), ops.UnquoteName(c.NameAfter))
 	}
-	for _, statement := range listExecuted(f.Script) {
-		update := statement.Node.GetUpdateStmt()
-		if isOfTable(effects.Effect{Table: update.GetRelation()}, t.Name, t.NameAfter) {
-			converted = append(converted, saved.ListConvertedColumns(update, key)...)
-		}
+	for i := range f.Script.Statements {
+		own := ops.Filter(f.byStatement[i], func(e effects.Effect) bool { return isOfTable(e, t.Name, t.NameAfter) })
+		converted = append(converted, saved.ListConvertedColumns(own, key)...)
 	}
 
 	return ops.Map(ops.Filter(t.ListSurvivingColumns(), func(c saved.Column) bool {

@@ -76,11 +76,13 @@ type Effect struct {
 	IsInline    bool // a constraint in the definition of a new table or column
 	IsFromQuery bool // a query gives the rows of Insert, or of a new table
 	KeepsValues bool // Update only fills NULLs, or Retype only casts
+	Converts    bool // Update computes the column from its own values, and neither adds an amount nor fills NULLs
 	IsGuess     bool // Call has a name that may be no function
 	IsInCode    bool // in a called function, or in an expression of a DO block
 
 	Node    *pg.Node          // defines or names the object, for details. Of Unknown and Other, it is the statement
 	Command *pg.AlterTableCmd // nil outside ALTER TABLE
+	Where   *pg.Node          // the condition of Update; may be nil
 	Code    string            // the text that Unknown stands for; may be empty
 
 	File      string // see Reader.ReadFile

@@ -65,9 +65,25 @@ func readAssignments(table *pg.RangeVar, assignments []*pg.Node, condition *pg.N
 		target := assignment.GetResTarget()
 		update := Effect{Action: Update, Object: Column, Table: table, Name: target.GetName()}
 		update.KeepsValues = fillsOnlyNulls(table, target, condition)
+		update.Converts = !update.KeepsValues && readsOwnValue(table, target) && !addsAmount(target.GetVal())
+		update.Where = condition
 		found = append(found, update)
 	}
 	return found
+}
+
+func readsOwnValue(table *pg.RangeVar, target *pg.ResTarget) (reads bool) {
+	sqltree.Walk(target.GetVal(), func(n *pg.Node) { reads = reads || isColumnOf(table, target.GetName(), n) })
+	return reads
+}
+
+// addsAmount recognizes total + 10 and total - 0.5.
+func addsAmount(value *pg.Node) bool {
+	sum := value.GetAExpr()
+	amount := sum.GetRexpr().GetAConst()
+	isNumber := amount.GetIval() != nil || amount.GetFval() != nil
+	isSum := slices.Contains([]string{"+", "-"}, sqltree.UnqualifiedName(sum.GetName()))
+	return isSum && isNumber && sum.GetLexpr().GetColumnRef() != nil
 }
 
 // fillsOnlyNulls recognizes WHERE note IS NULL, coalesce(note, …) and CASE WHEN note IS NULL THEN … ELSE note END.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/pg/effects"
 	"github.com/dbbot/dbbot/ops/rows/relation"
 	"github.com/dbbot/dbbot/ops/rows/saved"
 )
@@ -58,7 +59,7 @@ type Statements []Statement
 
 // PreviewEffects counts the rows that each statement would change. It returns an *ops.Error if dbbot could not restore
 // them. It runs no statement, so each condition sees the rows as they are now.
-func (s Statements) PreviewEffects(ctx context.Context, tx *pgx.Conn) (effects []StatementEffect, err error) {
+func (s Statements) PreviewEffects(ctx context.Context, tx *pgx.Conn) (previews []StatementEffect, err error) {
 	if err := connect.ExecScript(ctx, tx, relation.ExactTextSQL); err != nil {
 		return nil, err
 	}
@@ -75,7 +76,7 @@ func (s Statements) PreviewEffects(ctx context.Context, tx *pgx.Conn) (effects [
 			return nil, err
 		}
 
-		effects = append(effects, effect)
+		previews = append(previews, effect)
 		rows = rows + effect.TotalRows()
 		if rows > relation.MaxRows {
 			return nil, relation.TooManyRowsError(relation.MaxRows)
@@ -90,7 +91,7 @@ func (s Statements) PreviewEffects(ctx context.Context, tx *pgx.Conn) (effects [
 			return nil, err
 		}
 	}
-	return effects, nil
+	return previews, nil
 }
 
 func (s Statement) previewUpdateOrDelete(ctx context.Context, c *relation.Catalog) (effect StatementEffect, err error) {
@@ -191,7 +192,7 @@ func runUpdateOrDelete(
 	}
 	result.Rows += int64(len(own.Keys) + changes.RelatedRows)
 	result.Tables = append(result.Tables, relation.ChangedTable{Table: own.Table.Name, Rows: int64(len(own.Keys))})
-	converted := saved.ListConvertedColumns(s.Node.GetUpdateStmt(), own.Table.KeyColumns)
+	converted := saved.ListConvertedColumns(effects.OfTree(s.Node), own.Table.KeyColumns)
 	result.Writes = append(result.Writes,
 		saved.Write{Table: own.Table.Name, Columns: own.Columns, Converted: converted})
 	result.Cascaded = append(result.Cascaded, changes.ListCascadedRows()...)

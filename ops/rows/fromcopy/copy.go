@@ -1,5 +1,5 @@
 // Package fromcopy compares the live tables with those of a copy, and restores rows from it. Start with copy.go.
-// undo.go restores saved rows. Both plan with write_plan.go and write with write.go.
+// It plans with write_plan.go, and writes with write.go.
 package fromcopy
 
 import (

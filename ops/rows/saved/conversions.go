@@ -5,38 +5,27 @@ import (
 	"fmt"
 	"slices"
 
-	pg "github.com/pganalyze/pg_query_go/v6"
-
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/pg/effects"
 	"github.com/dbbot/dbbot/ops/pg/sqltree"
 )
 
 // A change that computes a column from its own values may give it another unit. The rows that the application has
 // written since then have that unit, and keep it after the undo.
 
-// ListConvertedColumns returns the columns that an UPDATE computes from their own values, without quotes. An UPDATE
-// that picks rows by their key, adds an amount or fills NULL corrects values, and converts none.
-func ListConvertedColumns(update *pg.UpdateStmt, keyColumns []string) (columns []string) {
-	if ops.ContainsAny(sqltree.ReferencedColumns(update.GetWhereClause()), keyColumns) {
+// ListConvertedColumns returns the columns that the effects of one statement convert, without quotes. An upsert, or an
+// UPDATE that picks rows by their key, corrects values, and converts none.
+func ListConvertedColumns(found []effects.Effect, keyColumns []string) (columns []string) {
+	if slices.ContainsFunc(found, func(e effects.Effect) bool { return e.Is(effects.Insert) }) {
 		return nil
 	}
 
-	for _, assignment := range update.GetTargetList() {
-		target := assignment.GetResTarget()
-		readsItself := slices.Contains(sqltree.ReferencedColumns(target.GetVal()), target.GetName())
-		if readsItself && !addsAmount(target.GetVal()) && target.GetVal().GetCoalesceExpr() == nil {
-			columns = append(columns, target.GetName())
+	for _, e := range found {
+		if e.Converts && !ops.ContainsAny(sqltree.ReferencedColumns(e.Where), keyColumns) {
+			columns = append(columns, e.Name)
 		}
 	}
 	return columns
-}
-
-func addsAmount(value *pg.Node) bool {
-	sum := value.GetAExpr()
-	amount := sum.GetRexpr().GetAConst()
-	isNumber := amount.GetIval() != nil || amount.GetFval() != nil
-	isSum := slices.Contains([]string{"+", "-"}, sqltree.UnqualifiedName(sum.GetName()))
-	return isSum && isNumber && sum.GetLexpr().GetColumnRef() != nil
 }
 
 // ForecastLaterRows is CountLaterRows before the schema has returned.
