@@ -78,6 +78,11 @@ func TestRowFixAndMigrationHaveOneRule(t *testing.T) {
 			named: "under conversion subscriptions.price [5]",
 			rows:  allActive + ", 5 trial 9900, 6 trial",
 		},
+		"rows outside the condition are not in the converted unit": {
+			sql:   "UPDATE subscriptions SET price = price * 2 WHERE code LIKE '1%' AND price > 0",
+			later: "INSERT INTO subscriptions (id, price) VALUES (5, 99); UPDATE subscriptions SET cap = 500",
+			rows:  allActive + ", 5 trial 99",
+		},
 		"an added amount is no conversion": {
 			sql:   "UPDATE subscriptions SET price = price + 10",
 			later: "INSERT INTO subscriptions (id, price) VALUES (5, 99)",
@@ -151,6 +156,20 @@ func TestRowsWrittenUnderAnUndoneRuleAreNamed(t *testing.T) {
 				t.Errorf("named %q, then %q; want %q", forecast, result, want)
 			}
 		})
+	}
+}
+
+func TestLaterRowsThatMeetTheConditionOfAConversionAreNamed(t *testing.T) {
+	t.Parallel()
+	testkit.SkipIfShort(t)
+	s := newShop(t, subscriptionsSQL)
+	s.migrate("UPDATE subscriptions SET price = price * 100 WHERE status = 'active' AND length(code) = 1")
+	clustertest.Exec(t, s.url, "INSERT INTO subscriptions (id, status, price) VALUES (5, 'active', 1), (6, 'trial', 1)")
+
+	const want = "under conversion subscriptions.price [5]"
+	forecast := formatNamed(s.undo(nil).Rows)
+	if result := formatNamed(s.readOutcome()); forecast != want || result != want {
+		t.Errorf("named %q, then %q; want %q", forecast, result, want)
 	}
 }
 

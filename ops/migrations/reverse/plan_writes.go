@@ -186,20 +186,36 @@ func (f fileWrites) mayWriteDirectly(t SavedTable) bool {
 	})
 }
 
-// listConvertedColumns returns the surviving columns that a statement computes from their own values.
-func (f fileWrites) listConvertedColumns(t SavedTable) []string {
-	var key, converted []string
+// listConversions returns those of the surviving columns. A condition counts only if it fits the table under both its
+// names, because it is tested before and during the undo.
+func (f fileWrites) listConversions(t SavedTable) (conversions []saved.Conversion) {
+	var key []string
 	for _, c := range t.ListKey() {
 		key = append(key, ops.UnquoteName(c.Name), ops.UnquoteName(c.NameAfter))
 	}
+
 	for i := range f.Script.Statements {
 		own := ops.Filter(f.byStatement[i], func(e effects.Effect) bool { return isOfTable(e, t.Name, t.NameAfter) })
-		converted = append(converted, saved.ListConvertedColumns(own, key)...)
+		for _, conversion := range saved.ListConversions(own, key) {
+			column, survives := ops.Find(t.ListSurvivingColumns(), func(c saved.Column) bool {
+				return conversion.Column == ops.UnquoteName(c.Name) || conversion.Column == ops.UnquoteName(c.NameAfter)
+			})
+			if !keepsColumnsOf(t, conversion.ConditionSQL) {
+				conversion.ConditionSQL = ""
+			}
+			if survives {
+				conversion.Column = column.Name
+				conversions = append(conversions, conversion)
+			}
+		}
 	}
+	return conversions
+}
 
-	return ops.Map(ops.Filter(t.ListSurvivingColumns(), func(c saved.Column) bool {
-		return ops.ContainsAny(converted, []string{ops.UnquoteName(c.Name), ops.UnquoteName(c.NameAfter)})
-	}), getNameBefore)
+func keepsColumnsOf(t SavedTable, conditionSQL string) bool {
+	kept := ops.Filter(t.Columns, func(c saved.Column) bool { return c.Name == c.NameAfter })
+	names := ops.Map(kept, func(c saved.Column) string { return ops.UnquoteName(c.Name) })
+	return len(ops.Subtract(sqltree.ReferencedColumns(sqltree.ParseExpression(conditionSQL)), names)) == 0
 }
 
 func getNameBefore(c saved.Column) string { return c.Name }

@@ -102,7 +102,7 @@ func (r *Reverse) addTable(file fileWrites, table *object, isWritten bool, metho
 	}
 	file.skipUnassignedColumns(&t)
 	t.Assignments = file.listAssignments(t)
-	t.Converted = file.listConvertedColumns(t)
+	t.Converted = file.listConversions(t)
 	t.MayGetRows = method == byStatement && slices.ContainsFunc(file.all, func(e effects.Effect) bool {
 		return e.Is(effects.Insert) && isOfTable(e, t.Name, t.NameAfter)
 	})

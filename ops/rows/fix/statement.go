@@ -192,7 +192,7 @@ func runUpdateOrDelete(
 	}
 	result.Rows += int64(len(own.Keys) + changes.RelatedRows)
 	result.Tables = append(result.Tables, relation.ChangedTable{Table: own.Table.Name, Rows: int64(len(own.Keys))})
-	converted := saved.ListConvertedColumns(effects.OfTree(s.Node), own.Table.KeyColumns)
+	converted := saved.ListWhollyConverted(saved.ListConversions(effects.OfTree(s.Node), own.Table.KeyColumns))
 	result.Writes = append(result.Writes,
 		saved.Write{Table: own.Table.Name, Columns: own.Columns, Converted: converted})
 	result.Cascaded = append(result.Cascaded, changes.ListCascadedRows()...)

@@ -29,7 +29,7 @@ type ChangeResult struct {
 type Write struct {
 	Table     string
 	Columns   []string // empty for a DELETE and a plain INSERT
-	Converted []string // see ListConvertedColumns
+	Converted []string // see ListWhollyConverted
 }
 
 func (c *ChangeResult) listAssignedColumns(t *relation.Table) (columns []string) {

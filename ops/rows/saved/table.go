@@ -23,8 +23,8 @@ type Table struct {
 	IsWritten     bool // otherwise the change has only dropped it, or some of its columns
 	IsDerived     bool `json:",omitempty"` // only triggers have written it
 
-	Assignments [][]string // the columns that one statement has set together
-	Converted   []string   `json:",omitempty"` // see ListConvertedColumns
+	Assignments [][]string   // the columns that one statement has set together
+	Converted   []Conversion `json:",omitempty"`
 	Triggers    []Trigger
 	ForeignKeys []ForeignKey // from and to this table
 	UniqueKeys  []UniqueKey

@@ -48,7 +48,7 @@ type tableLayout struct {
 	Numbers map[string]int `json:"columns"` // of all columns, by their names
 
 	Assignments [][]string `json:"assigned,omitempty"`  // the columns that one statement has set
-	Converted   []string   `json:"converted,omitempty"` // see ListConvertedColumns
+	Converted   []string   `json:"converted,omitempty"` // see ListWhollyConverted
 }
 
 // readLayout returns a layout without tables if the undo table has none that this version can read.

@@ -111,7 +111,9 @@ func (s source) listChangeableColumns() []string {
 func (s source) describe(u UndoTable, layout savedLayout) Table {
 	t := describeTable(s.live, s.listColumns())
 	recorded := layout.Tables[s.live.Name]
-	t.Converted = quoteAll(s.match.toLiveNames(recorded.Converted))
+	for _, name := range quoteAll(s.match.toLiveNames(recorded.Converted)) {
+		t.Converted = append(t.Converted, Conversion{Column: name})
+	}
 	for _, columns := range recorded.Assignments {
 		t.Assignments = append(t.Assignments, quoteAll(s.match.toLiveNames(columns)))
 	}
