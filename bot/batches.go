@@ -27,7 +27,7 @@ func (b *Bot) waitsForBatches(ctx context.Context, r approval.Request) bool {
 	if err != nil {
 		b.requestLogger(r).Warn("could not read the awaited request", "error", errorForLog(err))
 	}
-	return r.FindAwaitedBatches([]approval.Request{awaited}) != 0
+	return r.MustWaitFor(awaited)
 }
 
 // describeUnfinishedBatches returns nil unless batches on the columns of a request are running, or have stopped.

@@ -61,8 +61,7 @@ func listOverwrittenColumns(s apply.PreparedStep) (columns []string) {
 		isDropped := func(drop effects.Effect) bool {
 			return drop.TableKey() == e.TableKey() && (drop.IsOfRelation() || drop.Name == e.Name)
 		}
-		mayReplace := e.Is(effects.Update) || (e.Is(effects.Retype) && !e.KeepsValues)
-		if mayReplace && !tracker.IsNew(e) && !slices.ContainsFunc(drops, isDropped) {
+		if e.AssignsValues() && !tracker.IsNew(e) && !slices.ContainsFunc(drops, isDropped) {
 			columns = append(columns, e.Table.GetRelname()+"."+e.Name)
 		}
 		tracker.Track(e)

@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops/pg/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/pg/connect"
 	"github.com/dbbot/dbbot/ops/pg/toolhistory"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 	"github.com/dbbot/dbbot/ops/rows/saved"
 )
 
@@ -97,8 +98,8 @@ type objectFacts struct {
 	TableOID, ReferencedOID    uint32 // of a constraint, an index or a trigger
 	Numbers, ReferencedNumbers []int
 	IsPrimary, IsUnique        bool
-	OnDelete                   string // pg_constraint.confdeltype
-	ClearsOnUpdate, IsIndexed  bool   // see saved.ForeignKey
+	OnDelete                   relation.KeyAction
+	ClearsOnUpdate, IsIndexed  bool // see saved.ForeignKey
 
 	FunctionOID   uint32 // of a trigger
 	FiresOnUpdate bool

@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/ops/pg/effects"
 	"github.com/dbbot/dbbot/ops/pg/script"
 	"github.com/dbbot/dbbot/ops/pg/sqltree"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 	"github.com/dbbot/dbbot/ops/rows/saved"
 )
 
@@ -215,7 +216,7 @@ func (f fileWrites) listConversions(t SavedTable) (conversions []saved.Conversio
 func keepsColumnsOf(t SavedTable, conditionSQL string) bool {
 	kept := ops.Filter(t.Columns, func(c saved.Column) bool { return c.Name == c.NameAfter })
 	names := ops.Map(kept, func(c saved.Column) string { return ops.UnquoteName(c.Name) })
-	return len(ops.Subtract(sqltree.ReferencedColumns(sqltree.ParseExpression(conditionSQL)), names)) == 0
+	return relation.ContainsAll(names, sqltree.ReferencedColumns(sqltree.ParseExpression(conditionSQL)))
 }
 
 func getNameBefore(c saved.Column) string { return c.Name }

@@ -141,8 +141,7 @@ func (r *Reverse) markDerivedTables(file fileWrites) {
 
 	for i, t := range r.Tables {
 		followsKey := slices.ContainsFunc(t.ForeignKeys, func(key saved.ForeignKey) bool {
-			hasAction := key.OnDelete != "a" && key.OnDelete != "r"
-			return key.Table == t.Name && hasAction && slices.Contains(names, key.ReferencedTable)
+			return key.Table == t.Name && !key.OnDelete.Refuses() && slices.Contains(names, key.ReferencedTable)
 		})
 		r.Tables[i].IsDerived = t.IsWritten && hasTriggers && !followsKey && !file.mayWriteDirectly(t)
 	}

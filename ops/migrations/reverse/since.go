@@ -10,6 +10,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/pg/toolhistory"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 	"github.com/dbbot/dbbot/ops/rows/saved"
 )
 
@@ -89,8 +90,7 @@ func checkUnchanged(ctx context.Context, tx *pgx.Conn, history toolhistory.Table
 const lostRowsMessage = "A crash or failover has lost the saved values of the migration."
 
 func (r *Reverse) checkSavedRowsExist(ctx context.Context, tx *pgx.Conn) error {
-	var exists bool
-	err := tx.QueryRow(ctx, "SELECT pg_catalog.to_regclass($1) IS NOT NULL", r.UndoTable).Scan(&exists)
+	exists, err := relation.HasTable(ctx, tx, r.UndoTable)
 	switch {
 	case err != nil:
 		return err

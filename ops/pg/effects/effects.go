@@ -113,6 +113,9 @@ func (e Effect) Is(actions ...Action) bool { return slices.Contains(actions, e.A
 // WritesRows reports whether the effect inserts, updates or deletes rows.
 func (e Effect) WritesRows() bool { return e.Is(Insert, Update, Delete, Truncate) }
 
+// AssignsValues reports whether the effect gives a column other values.
+func (e Effect) AssignsValues() bool { return e.Is(Update) || (e.Is(Retype) && !e.KeepsValues) }
+
 // IsOfRelation reports whether the object is a table or a view as a whole.
 func (e Effect) IsOfRelation() bool { return isRelation(e.Object) }
 

@@ -67,7 +67,7 @@ func (t *tablePair) traceColumn(copiedName string) columnHistory {
 		return e.Is(effects.Retype) && e.KeepsValues
 	})
 	for _, e := range cmp.Or(columns.Find(copied.Name), copied).Effects { // another column may have taken the name
-		if relation.AssignsValues(e) {
+		if e.AssignsValues() {
 			history.writtenBy = e.File
 		}
 	}

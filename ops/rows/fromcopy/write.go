@@ -156,9 +156,7 @@ func (s savedWrite) plannedRowsSQL(t *relation.Table, kinds relation.WriteKinds)
 // buildUpdate returns "" if the table has no rows of these kinds, or no column to change.
 func (s savedWrite) buildUpdate(plan *tablePlan, kinds relation.WriteKinds) string {
 	t := plan.table
-	changeable := ops.Filter(ops.Subtract(plan.columns, t.KeyColumns), func(name string) bool {
-		return !t.FindColumn(name).IsAlwaysIdentity
-	})
+	changeable := t.SelectChangeableColumns(plan.columns)
 	if plan.kinds()&kinds == 0 || len(changeable) == 0 {
 		return ""
 	}

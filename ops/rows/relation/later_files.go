@@ -98,7 +98,8 @@ func (r *ReturningTable) addEffects(file *MissedFile, found []effects.Effect) {
 	has := func(actions ...effects.Action) bool {
 		return slices.ContainsFunc(found, func(e effects.Effect) bool { return e.Is(actions...) })
 	}
-	written := ops.Map(ops.Filter(found, AssignsValues), func(e effects.Effect) string { return e.Name })
+	assignments := ops.Filter(found, effects.Effect.AssignsValues)
+	written := ops.Map(assignments, func(e effects.Effect) string { return e.Name })
 	deletesRows := has(effects.Delete, effects.Truncate)
 
 	restored := r.Table.WritableColumns()
@@ -129,11 +130,6 @@ func (r *ReturningTable) addEffects(file *MissedFile, found []effects.Effect) {
 
 	replacesRows := deletesRows && has(effects.Insert)
 	file.NeedsValues = file.NeedsValues || replacesRows || len(written) > 0 || has(effects.Unknown, effects.Read)
-}
-
-// AssignsValues reports whether an effect gives a column other values.
-func AssignsValues(e effects.Effect) bool {
-	return e.Is(effects.Update) || (e.Is(effects.Retype) && !e.KeepsValues)
 }
 
 type relationName struct {

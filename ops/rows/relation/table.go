@@ -107,7 +107,8 @@ type ForeignKey struct {
 type KeyAction string
 
 func (k KeyAction) Cascades() bool { return k == "c" }
-func (k KeyAction) Clears() bool   { return k == "n" || k == "d" }
+func (k KeyAction) SetsNull() bool { return k == "n" }
+func (k KeyAction) Clears() bool   { return k.SetsNull() || k == "d" }
 func (k KeyAction) Refuses() bool  { return !k.Cascades() && !k.Clears() }
 
 // WriteKinds is a set of kinds of statements, with the bits of pg_trigger.tgtype.
@@ -134,6 +135,13 @@ type Trigger struct {
 func (t *Table) WritableColumns() []string {
 	writable := ops.Filter(t.Columns, func(c Column) bool { return !c.IsGenerated })
 	return ops.Map(writable, func(c Column) string { return c.Name })
+}
+
+// SelectChangeableColumns returns those of the columns that an UPDATE may set, without the key.
+func (t *Table) SelectChangeableColumns(columns []string) []string {
+	return ops.Filter(ops.Subtract(columns, t.KeyColumns), func(name string) bool {
+		return !t.FindColumn(name).IsAlwaysIdentity
+	})
 }
 
 // SavedColumns returns the columns whose values dbbot saves before a change.

@@ -50,7 +50,7 @@ type TriggerSearch struct {
 	visitedFunctions map[int64]bool
 	isIncomplete     bool
 
-	FollowsReads bool    // also read the functions that cannot write, and fill read
+	FollowsReads bool    // also read the functions that cannot write, and fill Read
 	Read         []int64 // the tables and views that functions read
 }
 

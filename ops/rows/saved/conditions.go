@@ -8,6 +8,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/pg/catalog"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 )
 
 // This file compares saved rows with present ones, for their return and for its forecast. In all SQL, t is a row of the
@@ -117,7 +118,7 @@ func (t Table) buildLookupSQL(conditionSQL string) string {
 func (t Table) suitsLookups() bool {
 	key := ops.Map(t.ListKey(), getName)
 	lacksIndex := slices.ContainsFunc(t.UniqueKeys, func(unique UniqueKey) bool {
-		return unique.ReturnsLast && len(ops.Subtract(key, unique.Columns)) == 0
+		return unique.ReturnsLast && relation.ContainsAll(unique.Columns, key)
 	})
 	return len(t.ListDroppedColumns()) == 0 && !lacksIndex
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/pg/effects"
 	"github.com/dbbot/dbbot/ops/pg/sqltree"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 )
 
 // A change that computes a column from its own values may give it another unit. The rows that the application has
@@ -39,7 +40,7 @@ func ListConversions(found []effects.Effect, keyColumns []string) (conversions [
 			conversions = append(conversions, Conversion{
 				Column:       e.Name,
 				ConditionSQL: formatLastingConditions(e.Where, assigned),
-				isPartial:    len(ops.Subtract(tested, assigned)) > 0,
+				isPartial:    !relation.ContainsAll(assigned, tested),
 			})
 		}
 	}

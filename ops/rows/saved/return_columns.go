@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 )
 
 // This file returns the values of dropped columns and tables, whose constraints return after them.
@@ -58,7 +59,7 @@ WHERE NOT EXISTS (SELECT FROM %s AND k.was IS NOT NULL AND %s)`
 
 // leavesOutOrphans reports whether a returning row without its parent stays out. Otherwise it loses its reference.
 func (t Table) leavesOutOrphans(key ForeignKey) bool {
-	return t.survive(key.Columns) || (t.IsDropped() && key.OnDelete != onDeleteSetNull)
+	return t.survive(key.Columns) || (t.IsDropped() && !key.OnDelete.SetsNull())
 }
 
 // hasAction is false for a required column that returns. Its row keeps the reference to the missing parent.
@@ -71,7 +72,7 @@ func (t Table) hasAction(key ForeignKey) bool {
 func (t Table) listReturningKeys() []ForeignKey {
 	dropped := ops.Map(t.ListDroppedColumns(), getName)
 	keys := ops.Filter(t.listOwnKeys(), func(key ForeignKey) bool {
-		return len(ops.Subtract(key.Columns, dropped)) == 0
+		return relation.ContainsAll(dropped, key.Columns)
 	})
 
 	// The references to other tables come first, because their deletions affect those within the table.
@@ -104,7 +105,7 @@ const undeletedSQL = `WITH RECURSIVE parents (place, parent) AS MATERIALIZED (%[
 func (r Rows) listUndeletedQueries(t Table) (queries []string) {
 	for _, key := range t.listReturningKeys() {
 		parent, isSaved := r.findSavedParent(t, key)
-		if !isSaved || t.IsDropped() || key.ReferencedTable != t.Name || key.OnDelete != onDeleteCascade {
+		if !isSaved || t.IsDropped() || key.ReferencedTable != t.Name || !key.OnDelete.Cascades() {
 			continue
 		}
 

@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/pg/catalog"
 	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 )
 
 // Table describes a table with saved rows. Migrations store it as JSON, so keep the names of the fields. The names of
@@ -121,19 +122,13 @@ type Trigger struct{ Name, EnableSQL string }
 type ForeignKey struct {
 	Table, ReferencedTable     TableName
 	Columns, ReferencedColumns []string
-	OnDelete                   string // pg_constraint.confdeltype
-	ClearsOnUpdate             bool   `json:",omitempty"`
-	IsIndexed                  bool   `json:",omitempty"` // an index begins with Columns
+	OnDelete                   relation.KeyAction
+	ClearsOnUpdate             bool `json:",omitempty"`
+	IsIndexed                  bool `json:",omitempty"` // an index begins with Columns
 	Rule
 
 	OperatorSchemas map[string]string `json:",omitempty"` // by the names in Columns, if an extension compares both ends
 }
-
-// These are values of ForeignKey.OnDelete.
-const (
-	onDeleteSetNull = "n"
-	onDeleteCascade = "c"
-)
 
 // IsDropped reports whether the change has dropped the table.
 func (t Table) IsDropped() bool { return t.NameAfter == "" }

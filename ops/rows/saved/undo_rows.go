@@ -143,7 +143,7 @@ func describeForeignKey(key relation.ForeignKey, child, parent *relation.Table) 
 		ReferencedTable:   TableName(parent.Name),
 		Columns:           quoteAll(key.Columns),
 		ReferencedColumns: quoteAll(key.ParentColumns),
-		OnDelete:          string(key.OnDelete),
+		OnDelete:          key.OnDelete,
 		ClearsOnUpdate:    key.OnUpdate.Clears(),
 		IsIndexed:         key.IsIndexed,
 		OperatorSchemas:   map[string]string{},

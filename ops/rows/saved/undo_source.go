@@ -102,9 +102,7 @@ func (s source) listColumns() []string { return s.match.toLiveNames(s.names.Colu
 
 // listChangeableColumns returns those of them that an UPDATE may set.
 func (s source) listChangeableColumns() []string {
-	return ops.Filter(ops.Subtract(s.listColumns(), s.live.KeyColumns), func(name string) bool {
-		return !s.live.FindColumn(name).IsAlwaysIdentity
-	})
+	return s.live.SelectChangeableColumns(s.listColumns())
 }
 
 // describe returns the table without its changes and its foreign keys.

@@ -32,15 +32,20 @@ func (r Request) ConflictsWith(other Request) bool {
 // MayWaitForBatches reports whether FindAwaitedBatches can find a request.
 func (r Request) MayWaitForBatches() bool { return len(r.ReadPlanFacts().Columns.Changed) > 0 }
 
+// MustWaitFor reports whether the batches of another request must end before r starts.
+func (r Request) MustWaitFor(other Request) bool {
+	return other.State == Running && r.ConflictsWith(other)
+}
+
 // FindAwaitedBatches returns one of the requests that must end before r starts, or zero.
 func (r Request) FindAwaitedBatches(others []Request) RequestID {
-	awaited, _ := ops.Find(others, func(other Request) bool { return other.State == Running && r.ConflictsWith(other) })
+	awaited, _ := ops.Find(others, r.MustWaitFor)
 	return awaited.ID
 }
 
 // RefuseUnlessWaitingFor checks a press of the button that cancels the batches for which r waits.
 func (r Request) RefuseUnlessWaitingFor(awaited Request) *Refusal {
-	if r.State == Approved && r.FindAwaitedBatches([]Request{awaited}) != 0 {
+	if r.State == Approved && r.MustWaitFor(awaited) {
 		return nil
 	}
 	return newRefusal(actionCancel, "not waiting", "This request no longer waits for batches.", "See /db requests.")

@@ -34,5 +34,5 @@ func (q *Queue) keepsWaitingForBatches(ctx context.Context, id approval.RequestI
 		return false
 	}
 	awaited, err := q.Store.FindRequest(ctx, r.WaitsFor)
-	return err == nil && r.FindAwaitedBatches([]approval.Request{awaited}) != 0
+	return err == nil && r.MustWaitFor(awaited)
 }
