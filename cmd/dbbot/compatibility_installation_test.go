@@ -41,7 +41,7 @@ databases:
     url: %[1]q
     migrate_url: %[1]q
     restore_url: %[1]q
-    migrations: {tool: golang-migrate, dir: migrations}
+    migrations: {tool: golang-migrate, dir: migrations, rehearse: false}
     backup: {store: %[2]q}
 state: {url: %[3]q}
 http: {listen: %[4]q}

@@ -202,7 +202,7 @@ func (h historyCase) createDatabase(t *testing.T, databases programtest.Database
 	path := filepath.Join(dir, "dbbot.yml")
 	programtest.WriteFile(t, path, fmt.Sprintf(`databases:
   - {name: shop, environment: production, url: %q, migrate_url: %q, backup_url: %q,
-     migrations: {tool: %s, dir: %q, table: %q}, backup: {store: %q, verify: never}}`,
+     migrations: {tool: %s, dir: %q, table: %q, rehearse: false}, backup: {store: %q, verify: never}}`,
 		databases.ReaderURL(name), databases.OwnerURL(name)+h.parameters, databases.BackupURL(name),
 		h.tool, filepath.Join(dir, "migrations"), h.table, "file://"+t.TempDir()))
 	cfg, err := config.Load(path, func(string) (string, bool) { return "", false }, config.Need{})

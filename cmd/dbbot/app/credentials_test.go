@@ -26,7 +26,7 @@ databases:
     environment: staging
     url: ${SHOP_URL}
     provider: neon://shop/main
-    migrations: {tool: golang-migrate, dir: db, git: {url: "${GIT_URL}", branch: main}}
+    migrations: {tool: golang-migrate, dir: db, git: {url: "${GIT_URL}", branch: main}, rehearse: false}
     backup: {store: "${STORE}"}
 apps: [{name: web, sentry: web, vercel: {project: web, team: team_1}}]
 platform:

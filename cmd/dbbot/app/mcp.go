@@ -69,7 +69,7 @@ func (m MCPCommand) newApp(p *terminal.Process) (*App, error) {
 
 	for _, d := range cfg.Databases {
 		if d.Migrations != nil {
-			d.Migrations.Rehearse, d.Migrations.RehearsalURL = config.RehearseNever, ""
+			d.Migrations.Rehearse = config.RehearseNever
 			d.Migrations.NoRehearsalReason = "dbbot mcp never rehearses. For that, ask in Slack, or use /db agent."
 		}
 	}

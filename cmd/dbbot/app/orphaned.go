@@ -30,7 +30,7 @@ func (a *App) listCleanupTasks() (tasks []clock.Task) {
 			tasks = append(tasks, newCleanupTask("backup_cleanup", "parts of backups and restores", d, remove))
 		}
 
-		if migrator.CanRehearse(d.Name) {
+		if migrator.MayRehearseOnTeamServer(d.Name) {
 			remove := func(ctx context.Context) error { return migrator.RemoveOrphanedRehearsals(ctx, d.Name) }
 			tasks = append(tasks, newCleanupTask("rehearsal_cleanup", "databases of rehearsals", d, remove))
 		}

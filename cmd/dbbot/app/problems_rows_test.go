@@ -14,10 +14,12 @@ import (
 
 const (
 	withFolder     = `migrations: {tool: golang-migrate, dir: "${REPOSITORY}/db", rehearse: false}`
-	withRepository = `migrations: {tool: golang-migrate, dir: db, git: {url: "${REPOSITORY}", quiet: true}}`
-	withModels     = `migrations: {tool: prisma, dir: prisma/migrations, git: {url: "${REPOSITORY}", quiet: true}}`
-	withBackups    = `backup: {store: "file://${STORE}", verify: never, limit: 24h}`
-	withNeon       = "provider: neon://shop/main"
+	withRepository = `migrations: {tool: golang-migrate, dir: db, ` +
+		`git: {url: "${REPOSITORY}", quiet: true}, rehearse: false}`
+	withModels = `migrations: {tool: prisma, dir: prisma/migrations, ` +
+		`git: {url: "${REPOSITORY}", quiet: true}, rehearse: false}`
+	withBackups = `backup: {store: "file://${STORE}", verify: never, limit: 24h}`
+	withNeon    = "provider: neon://shop/main"
 )
 
 var problemRows = map[problem.Kind]problemRow{

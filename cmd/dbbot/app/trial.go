@@ -123,10 +123,7 @@ func (t *trial) findCommandPath(database string) string {
 
 func (t *trial) withMigrations(cfg config.Config, folder planner.Folder) config.Config {
 	d := cfg.Databases[0]
-	d.Migrations = &config.Migrations{
-		Tool: folder.Tool, Dir: folder.Dir, Table: folder.Table,
-		Rehearse: config.RehearseSchema, AvoidsLiveServer: true,
-	}
+	d.Migrations = &config.Migrations{Tool: folder.Tool, Dir: folder.Dir, Table: folder.Table}
 	d.MigrateURL = findDirectURL(d.URL, t.process.Env)
 
 	cfg.Databases = []config.Database{d}

@@ -64,6 +64,9 @@ func (ic installationChecker) checkRehearsalServer(
 		report.addOK(fmt.Sprintf("on a temporary PostgreSQL %d on dbbot's machine", choice.Major))
 	case choice.Kind == scratchserver.Separate:
 		report.addNote("on the separate server that dbbot.yml names", "")
+	case choice.Kind == scratchserver.Live && d.Migrations.UsesOnlyTemporaryServer():
+		report.addNote("impossible, so no plan is tried or green", "To allow the live server, set rehearse: true.")
+		report.addObstacle(choice.Obstacle)
 	case choice.Kind == scratchserver.Live:
 		report.addNote("on the live server, where they share its disk and need a role with CREATEDB", "")
 		report.addObstacle(choice.Obstacle)
@@ -73,7 +76,7 @@ func (ic installationChecker) checkRehearsalServer(
 			report.addNote("unmerged files are not tried", "")
 		}
 	default:
-		report.addNote("off, so no plan is tried or green", "Set rehearse: true under migrations in dbbot.yml.")
+		report.addNote("off, so no plan is tried or green", "Remove rehearse: false from dbbot.yml.")
 	}
 }
 

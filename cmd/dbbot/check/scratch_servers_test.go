@@ -63,6 +63,8 @@ func TestCheckNamesServerOfRehearsals(t *testing.T) {
 	}{
 		{machine, config.RehearseSchema, "OK: on a temporary PostgreSQL"},
 		{nil, config.RehearseSchema, "note: no temporary server: temporary_server is false"},
+		{machine, config.RehearseByDefault, "OK: on a temporary PostgreSQL"},
+		{nil, config.RehearseByDefault, "note: impossible, so no plan is tried"},
 		{machine, config.RehearseNever, "note: off, so no plan is tried"},
 	} {
 		migrations := &config.Migrations{Tool: "prisma", Rehearse: tt.rehearse}

@@ -27,8 +27,8 @@ func (ic installationChecker) checkRecommendedSettings(report checkReport, d con
 		report.addNote("health is not set, so a failing application raises no alarm",
 			ic.Advisor.Advise(hostvar.Health, "Add health: [https://…] with the application's health endpoint."))
 	}
-	if d.Migrations != nil && d.Migrations.Rehearse == config.RehearseSchema {
-		report.addNote("rehearse: true runs migrations only on empty tables",
+	if m := d.Migrations; m != nil && (m.Rehearse == config.RehearseSchema || m.Rehearse == config.RehearseByDefault) {
+		report.addNote("migrations are rehearsed only on empty tables",
 			"Set rehearse: rows to find more failures, on a copy of real rows.")
 	}
 }

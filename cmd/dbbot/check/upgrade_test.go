@@ -56,7 +56,8 @@ func TestCheckNamesOpenStepsOfTheConfiguration(t *testing.T) {
 	env := configtest.NewEnvironment(map[string]string{"KEY": newIdentity(t).Recipient().String()})
 	for _, test := range []struct{ text, replacement, want string }{
 		{"", "", ""},
-		{"rehearse: rows", "rehearse: true", "note: rehearse: true"},
+		{"rehearse: rows", "rehearse: true", "note: migrations are rehearsed only on empty tables"},
+		{", rehearse: rows", "", "note: migrations are rehearsed only on empty tables"},
 		{"rehearse: rows", "rehearse: false", ""},
 		{"health: [http://127.0.0.1/up]", "", "note: health is not set"},
 		{"run: [rows]", "", "note: /db run is off"},

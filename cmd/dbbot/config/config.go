@@ -132,17 +132,22 @@ type Migrations struct {
 	RehearsalURL ops.Secret   `yaml:"rehearsal_url"` // the server for that; never production
 	Git          *Git         `yaml:"git"`           // the repository with dir; default: a folder on this machine
 
-	AvoidsLiveServer  bool   `yaml:"-"` // for a trial, which rehearses only on a temporary server
 	NoRehearsalReason string `yaml:"-"` // a sentence if this process has turned rehearsals off
+}
+
+// UsesOnlyTemporaryServer reports whether no setting allows rehearsals on a server of the team.
+func (m Migrations) UsesOnlyTemporaryServer() bool {
+	return m.Rehearse == RehearseByDefault && m.RehearsalURL == ""
 }
 
 // Rehearsal is the value of the setting rehearse.
 type Rehearsal string
 
 const (
-	RehearseNever  Rehearsal = ""
-	RehearseSchema Rehearsal = "true" // without rows
-	RehearseRows   Rehearsal = "rows" // without rows, and then on a branch, the newest backup or small tables
+	RehearseByDefault Rehearsal = "" // without rows, and only on a temporary server or that of rehearsal_url
+	RehearseNever     Rehearsal = "false"
+	RehearseSchema    Rehearsal = "true" // without rows, if necessary on the live server
+	RehearseRows      Rehearsal = "rows" // without rows, and then on a branch, the newest backup or small tables
 )
 
 // Git is a repository and the login for it.

@@ -68,7 +68,8 @@ databases:
       #   comments: true                   # comment on pull requests at GitHub. The token needs Pull requests: write
       #   statuses: true                   # commits at GitHub are pending until their migrations have run. Needs Commit statuses: write
       # table: public.schema_migrations    # the tool's history table. Default: the tool's own default
-      rehearse: true                       # first run them in a scratch database. Default: false. rows: also on a copy of real rows
+      rehearse: true                       # first run them in a scratch database. rows: also on a copy of real rows. false: never.
+                                           # Default: like true, but only on a temporary server
       # rehearsal_url: ${SHOP_BRANCH}      # another server, or a branch, for the scratch database
     backup:
       store: file:///var/backups/shop      # or s3://bucket/path?region=…&endpoint=…, gs://…, azblob://…

@@ -169,7 +169,7 @@ func (ts *twinStory) restoreRows(copyURL, arguments string) (shown string, isRes
 	folder := planner.Folder{Tool: planner.GolangMigrate, Dir: ts.dir}
 	d := config.Database{
 		Name: "shop", Environment: "staging", URL: ops.Secret(ts.liveURL),
-		Migrations: &config.Migrations{Tool: folder.Tool, Dir: folder.Dir},
+		Migrations: &config.Migrations{Tool: folder.Tool, Dir: folder.Dir, Rehearse: config.RehearseNever},
 	}
 	cfg := config.Config{Databases: []config.Database{d}}
 	migrator := services.NewMigrations(cfg, nil, nil, nil)

@@ -118,7 +118,7 @@ func TestUndoThatDropsFilledTablesRaisesNoAlarm(t *testing.T) {
 	t.Parallel()
 	c := beginUndoConversation(t, "testdata/backup.yml",
 		"      verify: each\n", "",
-		`dir: "${SHOP_MIGRATIONS}"`, `dir: "${SHOP_MIGRATIONS}", rehearse: true`)
+		", rehearse: false", "") // the default suffices for an Undo
 	applyFile(c, 2, "20260102000000_refunds", "CREATE TABLE refunds (id int); CREATE TABLE reasons (id int);")
 	c.ExecInShop("INSERT INTO refunds SELECT generate_series(1, 5000); INSERT INTO reasons TABLE refunds; ANALYZE")
 

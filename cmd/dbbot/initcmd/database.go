@@ -270,7 +270,7 @@ func (s *setupRun) missingSettings(d databaseSetup, variablesByDuty map[string]s
 	if migrations := d.newMigrations; migrations != nil {
 		rehearsal := ", rehearse: rows"
 		if d.skipsRehearsals {
-			rehearsal = ""
+			rehearsal = ", rehearse: false"
 		} else if !strings.HasPrefix(d.Provider, "neon://") && (d.newStore != "" || d.Backup != nil) {
 			if address, _ := s.process.Env(hostvar.RehearsalURL); address != "" {
 				rehearsal += ", rehearsal_url: \"${" + hostvar.RehearsalURL + "}\""

@@ -44,7 +44,8 @@ func TestInitLetsPeopleChangeEachLineOfSummary(t *testing.T) {
 	text := in.readFile(t, "dbbot.yml")
 	expectParts(t, text, "name: orders", store+`", schedule: "0 0 * * *", keep: {daily: 14, weekly: 4, monthly: 4}`,
 		"channel: C0ORDERS", "operator: U0BEN", "break_glass: true")
-	expectNoParts(t, text, "rehearse", "reporting")
+	expectParts(t, text, "rehearse: false")
+	expectNoParts(t, text, "rehearse: rows", "reporting")
 }
 
 func TestLaterInitShowsMenuAndAsksNothingTwice(t *testing.T) {

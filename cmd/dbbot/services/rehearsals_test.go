@@ -56,7 +56,10 @@ func TestRehearsalsAreOnlyAvailableWhereConfigured(t *testing.T) {
 	t.Parallel()
 	rehearser := rehearse.New(slog.New(slog.DiscardHandler))
 	r := NewMigrations(config.Config{Databases: []config.Database{
-		{Name: "plain"}, {Name: "quiet", Migrations: &config.Migrations{Tool: "prisma"}}, {Name: "branch", Migrations: &config.Migrations{RehearsalURL: "://x"}},
+		{Name: "plain"},
+		{Name: "default", Migrations: &config.Migrations{Tool: "prisma"}},
+		{Name: "quiet", Migrations: &config.Migrations{Rehearse: config.RehearseNever, RehearsalURL: "://x"}},
+		{Name: "branch", Migrations: &config.Migrations{RehearsalURL: "://x"}},
 	}}, rehearser, nil, nil)
 	defer rehearser.Close()
 	branches := NewMigrations(config.Config{Databases: []config.Database{
@@ -65,7 +68,11 @@ func TestRehearsalsAreOnlyAvailableWhereConfigured(t *testing.T) {
 	if !branches.CanRehearseOnRows("neon") || branches.CanRehearseOnRows("quiet") {
 		t.Error("CanRehearseOnRows is wrong, want true for neon and false for quiet")
 	}
-	for name, want := range map[string]bool{"plain": false, "quiet": false, "branch": true, "unknown": false} {
+	if r.MayRehearseOnTeamServer("default") || !r.MayRehearseOnTeamServer("branch") {
+		t.Error("MayRehearseOnTeamServer is wrong, want false for default and true for branch")
+	}
+	wantByName := map[string]bool{"plain": false, "default": true, "quiet": false, "branch": true, "unknown": false}
+	for name, want := range wantByName {
 		if r.CanRehearse(name) != want {
 			t.Errorf("CanRehearse(%s) = %v, want %v", name, !want, want)
 		}

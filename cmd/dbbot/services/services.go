@@ -107,6 +107,10 @@ func BackupDatabaseAtProvider(cfg config.Config, d config.Database) service.Data
 	return s
 }
 
+func newLiveSpace(cfg config.Config, d config.Database) dbserver.LiveSpace {
+	return dbserver.LiveSpace{Read: newSpaceReader(cfg, d), DiskBytes: d.DiskSize}
+}
+
 // newSpaceReader returns nil if no provider reports the storage of the database.
 func newSpaceReader(cfg config.Config, d config.Database) dbserver.SpaceReader {
 	provider, hasQuotas := command.FindProviderFeature[quota.Reader](NewProvider(cfg, d))
@@ -164,9 +168,8 @@ func NewMigrations(
 		database := runner.Database{
 			URL: d.MigrateURL, URLSetting: "migrate_url", RestoreURL: cmp.Or(d.RestoreURL, d.MigrateURL, d.BackupURL, d.URL),
 		}
-		room := dbserver.LiveSpace{Read: newSpaceReader(cfg, d), DiskBytes: d.DiskSize}
 		database.MonitorURL = d.URL
-		database.Room = room
+		database.Room = newLiveSpace(cfg, d)
 		if d.MigrateURL == "" {
 			database.URL, database.URLSetting = d.URL, "url"
 			database.CreatesRecordOnlyInRuns = cfg.State.URL == "" // the file names no login with which dbbot writes
@@ -176,26 +179,48 @@ func NewMigrations(
 		}
 		if m := d.Migrations; m != nil {
 			database.Tool, database.Table = m.Tool, m.Table
-			if m.Rehearse != config.RehearseNever || m.RehearsalURL != "" {
-				database.Rehearsal = &rehearse.Options{
-					Alias: d.Name, URL: database.URL, Setting: database.URLSetting, ScratchServerURL: m.RehearsalURL, SameServerURL: d.RestoreURL,
-					Environment: d.Environment, MonitorURL: d.URL, Tool: m.Tool, Table: m.Table,
-					Room: room,
-
-					IsSameServerCertain: isSameServer(d.RestoreURL, database.URL), AvoidsLiveServer: m.AvoidsLiveServer,
-				}
-			}
-			if m.Rehearse == config.RehearseRows {
-				database.Rehearsal.Rows = chooseRowSource(cfg, d, backups)
-				database.Rehearsal.CopiesSmallTables = database.Rehearsal.Rows == nil
-				if database.Rehearsal.CopiesSmallTables && d.Backup != nil && cfg.UsesTemporaryServer() {
-					database.Rehearsal.Backups = backups
-				}
-			}
+			database.Rehearsal = newRehearsalOptions(cfg, d, database, backups)
 		}
 		databasesByName[d.Name] = database
 	}
 	return runner.New(databasesByName, rehearser, requests)
+}
+
+// newRehearsalOptions returns nil if rehearsals are turned off.
+func newRehearsalOptions(
+	cfg config.Config, d config.Database, live runner.Database, backups rehearse.BackupSource,
+) *rehearse.Options {
+	m := d.Migrations
+	if m.Rehearse == config.RehearseNever {
+		return nil
+	}
+
+	options := &rehearse.Options{
+		Alias:       d.Name,
+		Environment: d.Environment,
+		URL:         live.URL,
+		Setting:     live.URLSetting,
+		MonitorURL:  d.URL,
+		Tool:        m.Tool,
+		Table:       m.Table,
+		Room:        newLiveSpace(cfg, d),
+	}
+	if m.UsesOnlyTemporaryServer() {
+		options.AvoidsLiveServer = true
+		return options
+	}
+
+	options.ScratchServerURL = m.RehearsalURL
+	options.SameServerURL = d.RestoreURL
+	options.IsSameServerCertain = isSameServer(d.RestoreURL, live.URL)
+	if m.Rehearse == config.RehearseRows {
+		options.Rows = chooseRowSource(cfg, d, backups)
+		options.CopiesSmallTables = options.Rows == nil
+	}
+	if options.CopiesSmallTables && d.Backup != nil && cfg.UsesTemporaryServer() {
+		options.Backups = backups
+	}
+	return options
 }
 
 // chooseRowSource returns nil if all rows cannot be copied to another server than the live one.

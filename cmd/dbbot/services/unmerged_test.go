@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
@@ -56,6 +57,49 @@ func TestUnmergedFilesMeetLiveServerOnlyWithoutTemporaryServer(t *testing.T) {
 		reason := result.Unchecked.NoRehearsalReason
 		if result.Rehearsal.IsOnRealServer != (tt.wantReason == "") || !strings.Contains(reason, tt.wantReason) {
 			t.Errorf("%+v: rehearsed on %q, and not tried because of %q", tt, result.Rehearsal.Server, reason)
+		}
+	}
+}
+
+func TestDefaultRehearsesOnlyOnTemporaryServer(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	server := hosted.StartOwn(t)
+	clustertest.Exec(t, server.SuperuserURL(), "ALTER ROLE app CREATEDB", "CREATE EXTENSION xml2")
+	d := config.Database{
+		Name:       "shop",
+		URL:        ops.Secret(server.OwnerURL()),
+		RestoreURL: ops.Secret(clustertest.NewDatabase(t)), // on another server
+		Migrations: &config.Migrations{Tool: planner.GolangMigrate},
+	}
+
+	for _, tt := range []struct {
+		sql                 string
+		usesTemporaryServer bool
+		wantReason          string
+	}{
+		{"CREATE TABLE x (id int)", true, ""},
+		{"CREATE TABLE x (id int)", false, "temporary_server is false"},
+		{"CREATE VIEW x AS SELECT xml_valid('')", true, "xml2"},
+	} {
+		rehearser := rehearse.New(slog.New(slog.DiscardHandler))
+		rehearser.Machine = scratchserver.NewMachine(tt.usesTemporaryServer)
+		session := NewMigrations(config.Config{Databases: []config.Database{d}}, rehearser, nil, nil).NewSession("shop")
+
+		steps := []apply.PreparedStep{migrations.PrepareStatement(tt.sql)}
+		request := review.Request{Steps: steps, Database: session, CanRehearse: true, Origin: review.Merged}
+		result, err := review.Run(t.Context(), request)
+		session.Close()
+		rehearser.Close()
+		testkit.FailOnError(t, err)
+		testkit.FailOnError(t, rehearser.Machine.Close())
+
+		isWanted := tt.wantReason == ""
+		if result.HasPassedRehearsal() != isWanted || result.Rehearsal.IsOnTemporaryServer != isWanted {
+			t.Errorf("%+v: rehearsed on %q", tt, result.Rehearsal.Server)
+		}
+		if reason := result.Unchecked.NoRehearsalReason; !strings.Contains(reason, tt.wantReason) {
+			t.Errorf("%+v: not tried because of %q", tt, reason)
 		}
 	}
 }

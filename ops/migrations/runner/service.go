@@ -35,7 +35,7 @@ type Database struct {
 	Room       RoomChecker
 	Tool       planner.Tool
 	Table      string            // the tool's history table, as schema.name; if empty, dbbot finds it as the tool does
-	Rehearsal  *rehearse.Options // nil if no rehearsal is configured
+	Rehearsal  *rehearse.Options // nil if rehearsals are turned off
 	// ReadCopyPassword returns the password of a role in a copy at the provider, or an empty one if the copy has the live one. It is nil if
 	// the provider never gives copies other passwords.
 	ReadCopyPassword func(ctx context.Context, copyName, database, role string) (ops.Secret, error)
@@ -188,6 +188,11 @@ func (s Service) InspectOrphanedRun(ctx context.Context, database string, r appr
 }
 
 func (s Service) CanRehearse(database string) bool { return s.databases[database].Rehearsal != nil }
+
+// MayRehearseOnTeamServer reports whether rehearsals may create databases on a server of the team.
+func (s Service) MayRehearseOnTeamServer(database string) bool {
+	return s.CanRehearse(database) && !s.databases[database].Rehearsal.AvoidsLiveServer
+}
 
 func (s Service) CanRehearseOnRows(database string) bool {
 	return s.CanRehearse(database) && s.databases[database].Rehearsal.Rows != nil

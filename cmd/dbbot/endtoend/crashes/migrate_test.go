@@ -115,7 +115,9 @@ func (c *crashEnvironment) createCaseDatabases(t *testing.T, here []crashCase) {
 		for name, sql := range crashFiles {
 			w.shop.WriteFile(t, name+map[string]string{"golang-migrate": ".up.sql", "prisma": "/migration.sql", "supabase": ".sql"}[w.tool], sql)
 		}
-		cfg = fmt.Appendf(cfg, "  - {name: %s, environment: staging, url: %q, migrations: {tool: %s, dir: %q}}\n", w.name(), w.shop.URL, w.tool, w.shop.Dir)
+		const format = "  - {name: %s, environment: staging, url: %q, " +
+			"migrations: {tool: %s, dir: %q, rehearse: false}}\n"
+		cfg = fmt.Appendf(cfg, format, w.name(), w.shop.URL, w.tool, w.shop.Dir)
 	}
 	c.file = filepath.Join(t.TempDir(), "dbbot.yml")
 	if err := os.WriteFile(c.file, cfg, 0o600); err != nil {

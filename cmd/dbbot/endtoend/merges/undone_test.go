@@ -15,7 +15,8 @@ import (
 const stagingWithSameFiles = `  - name: staging
     environment: staging
     url: ${STAGING_URL}
-    migrations: {tool: prisma, dir: prisma/migrations, git: {url: "${STAGING_REPOSITORY}", quiet: true}}
+    migrations: {tool: prisma, dir: prisma/migrations,
+      git: {url: "${STAGING_REPOSITORY}", quiet: true}, rehearse: false}
 apps:`
 
 // startConversationWithStaging has a gate, and a second database whose migrations need no approval.
@@ -25,7 +26,8 @@ func startConversationWithStaging(t *testing.T) *gateConversation {
 	databases := programtest.TakeDatabases(t)
 
 	w := worldtest.NewWorld(t, databases, 1, func(w *worldtest.World) {
-		w.FollowReleasesPage(t, databases, "team: acme}", "team: acme, staged: true}", ", rehearse: rows", "")
+		w.FollowReleasesPage(t, databases, "team: acme}", "team: acme, staged: true}",
+			"rehearse: rows", "rehearse: false")
 		content, err := os.ReadFile(w.File)
 		testkit.FailOnError(t, err)
 

@@ -18,7 +18,7 @@ databases:
     backup_url: ${SHOP_KEEPER_URL}
     restore_url: ${SHOP_KEEPER_URL}
     channel: C0ORDERS
-    migrations: {tool: "${SHOP_TOOL}", dir: "${SHOP_MIGRATIONS}"}
+    migrations: {tool: "${SHOP_TOOL}", dir: "${SHOP_MIGRATIONS}", rehearse: false}
     backup:
       store: "file://${SHOP_STORE}"
       schedule: "${SHOP_SCHEDULE}"

@@ -15,7 +15,7 @@ databases:
     environment: production
     url: ${SHOP_URL}
     channel: C0ORDERS
-    migrations: {tool: golang-migrate, dir: db, git: {url: "${SHOP_REPOSITORY}", quiet: ${SHOP_QUIET}}}
+    migrations: {tool: golang-migrate, dir: db, git: {url: "${SHOP_REPOSITORY}", quiet: ${SHOP_QUIET}}, rehearse: false}
   - name: reporting
     environment: staging
     url: ${REPORTING_URL}

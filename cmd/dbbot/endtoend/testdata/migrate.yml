@@ -16,7 +16,7 @@ databases:
     environment: production
     url: ${SHOP_URL}
     channel: C0ORDERS
-    migrations: {tool: "${SHOP_TOOL}", dir: "${SHOP_MIGRATIONS}"}
+    migrations: {tool: "${SHOP_TOOL}", dir: "${SHOP_MIGRATIONS}", rehearse: false}
   - name: reporting
     environment: staging
     url: ${REPORTING_URL}

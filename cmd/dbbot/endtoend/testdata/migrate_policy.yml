@@ -24,10 +24,10 @@ databases:
     backup_url: ${SHOP_KEEPER_URL}
     restore_url: ${SHOP_KEEPER_URL}
     channel: C0ORDERS
-    migrations: {tool: "${SHOP_TOOL}", dir: "${SHOP_MIGRATIONS}"}
+    migrations: {tool: "${SHOP_TOOL}", dir: "${SHOP_MIGRATIONS}", rehearse: false}
     backup: {store: "file://${SHOP_STORE}", verify: each}
-  - {name: careful, environment: careful, url: "${SHOP_URL}", channel: C0ORDERS, migrations: {tool: "${SHOP_TOOL}", dir: "${SHOP_MIGRATIONS}"}, backup: {store: "file://${SHOP_STORE}/careful"}}
-  - {name: frozen, environment: frozen, url: "${SHOP_URL}", channel: C0ORDERS, migrations: {tool: "${SHOP_TOOL}", dir: "${SHOP_MIGRATIONS}"}}
+  - {name: careful, environment: careful, url: "${SHOP_URL}", channel: C0ORDERS, migrations: {tool: "${SHOP_TOOL}", dir: "${SHOP_MIGRATIONS}", rehearse: false}, backup: {store: "file://${SHOP_STORE}/careful"}}
+  - {name: frozen, environment: frozen, url: "${SHOP_URL}", channel: C0ORDERS, migrations: {tool: "${SHOP_TOOL}", dir: "${SHOP_MIGRATIONS}", rehearse: false}}
 state: {url: "${DBBOT_STATE_URL}"}
 redis: {url: "${REDIS_URL}"}
 audit: {key: "${DBBOT_AUDIT_KEY}"}

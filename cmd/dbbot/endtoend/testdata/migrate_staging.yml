@@ -17,12 +17,12 @@ databases:
     environment: production
     url: ${SHOP_URL}
     channel: C0ORDERS
-    migrations: {tool: "${SHOP_TOOL}", dir: "${SHOP_MIGRATIONS}"}
+    migrations: {tool: "${SHOP_TOOL}", dir: "${SHOP_MIGRATIONS}", rehearse: false}
   - name: trial
     environment: staging
     url: ${SHOP_COPIES_URL}
     channel: C0ORDERS
-    migrations: {tool: "${SHOP_TOOL}", dir: "${SHOP_MIGRATIONS}"}
+    migrations: {tool: "${SHOP_TOOL}", dir: "${SHOP_MIGRATIONS}", rehearse: false}
 state: {url: "${DBBOT_STATE_URL}"}
 redis: {url: "${REDIS_URL}"}
 audit: {key: "${DBBOT_AUDIT_KEY}"}

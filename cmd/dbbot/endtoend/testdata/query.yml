@@ -25,7 +25,7 @@ databases:
     query_url: ${SHOP_QUERY_URL}
     hide: [users.email]
     channel: C0ORDERS
-    migrations: {tool: "${SHOP_TOOL}", dir: "${SHOP_MIGRATIONS}"}
+    migrations: {tool: "${SHOP_TOOL}", dir: "${SHOP_MIGRATIONS}", rehearse: false}
   - name: trial
     environment: development
     url: ${SHOP_URL}

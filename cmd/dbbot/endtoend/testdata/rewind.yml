@@ -13,7 +13,7 @@ databases:
     environment: production
     url: ${SHOP_URL}
     channel: C0ORDERS
-    migrations: {tool: "${SHOP_TOOL}", dir: "${SHOP_MIGRATIONS}"}
+    migrations: {tool: "${SHOP_TOOL}", dir: "${SHOP_MIGRATIONS}", rehearse: false}
     provider: neon://shop/main
   - name: kept
     environment: production
@@ -21,13 +21,13 @@ databases:
     backup_url: ${SHOP_KEEPER_URL}
     restore_url: ${SHOP_KEEPER_URL}
     channel: C0ORDERS
-    migrations: {tool: "${SHOP_TOOL}", dir: "${SHOP_MIGRATIONS}"}
+    migrations: {tool: "${SHOP_TOOL}", dir: "${SHOP_MIGRATIONS}", rehearse: false}
     backup: {store: "file://${SHOP_STORE}", verify: each}
   - name: stock
     environment: production
     url: ${SHOP_RDS_URL}
     channel: C0ORDERS
-    migrations: {tool: "${SHOP_TOOL}", dir: "${SHOP_MIGRATIONS}"}
+    migrations: {tool: "${SHOP_TOOL}", dir: "${SHOP_MIGRATIONS}", rehearse: false}
     provider: rds://eu-central-1/stock
 platform:
   neon: {api: "${NEON_API}"}

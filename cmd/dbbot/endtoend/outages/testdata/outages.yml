@@ -13,7 +13,7 @@ databases:
     migrate_url: ${OWNER_URL}
     provider: neon://shop/main
     sleeps: true
-    migrations: {tool: drizzle, dir: drizzle, git: {url: "${GIT_URL}", branch: main, github_api: "${GITHUB_API}"}}
+    migrations: {tool: drizzle, dir: drizzle, git: {url: "${GIT_URL}", branch: main, github_api: "${GITHUB_API}"}, rehearse: false}
     backup: {store: "${STORE}", schedule: "${SCHEDULE}", verify: never}
 apps:
   - {name: web, release: after migrations, vercel: {project: web}}
