@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/report"
 	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
@@ -49,8 +50,8 @@ func (l lintNewMigrationsCommand) rehearseOnRows(
 		return nil, nil
 	}
 	trace := migrations.RehearseOnRows(ctx, database, current, steps)
-	if reason := trace.RefusalReason + trace.StopReason; reason != "" {
-		return nil, &ops.Error{Message: "The migrations were not tried on rows. " + reason}
+	if stop := trace.Gaps.Find(gap.Refused, gap.Stopped); stop != nil {
+		return nil, &ops.Error{Message: "The migrations were not tried on rows. " + stop.String()}
 	}
 	return report.RehearsalFindings(trace, steps), nil
 }

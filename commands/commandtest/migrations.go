@@ -33,10 +33,10 @@ type FakeMigrator struct {
 	Watched     toolhistory.State
 	Facts       schema.Facts
 	Drift       planner.Drift
-	Trace       rehearse.Trace // result of Rehearse
-	DriftErr    error          // result of ReadDrift
-	HistoryErr  error          // result of ReadHistory
-	FactsErr    error          // result of ReadFacts
+	Trace       rehearse.Observation // result of Rehearse
+	DriftErr    error                // result of ReadDrift
+	HistoryErr  error                // result of ReadHistory
+	FactsErr    error                // result of ReadFacts
 	Report      apply.Report
 	RunErr      error // result of RunSteps and EditHistory
 	OrphanedRun apply.OrphanedRun
@@ -89,7 +89,7 @@ func (f fakeSession) RunReadOnly(context.Context, relation.TxFunc) (apply.Server
 	return f.migrator.Server, nil
 }
 
-func (f fakeSession) Rehearse(_ context.Context, _ []lint.ParsedStep, origin review.Origin) rehearse.Trace {
+func (f fakeSession) Rehearse(_ context.Context, _ []lint.ParsedStep, origin review.Origin) rehearse.Observation {
 	f.migrator.Origin = origin
 	return f.migrator.Trace
 }

@@ -27,7 +27,7 @@ func newTriedCardFixture(t *testing.T, sql string) *MigrationFixture {
 	t.Helper()
 	s := newCardFixture(t, sql)
 	s.Tools.Rehearsals = FakeRehearser{}
-	s.Trace = rehearse.Trace{Server: "a temporary server", Steps: make([]rehearse.Step, 1)}
+	s.Trace = rehearse.Observation{Copy: rehearse.Copy{Server: "a temporary server"}, Steps: make([]rehearse.Step, 1)}
 	return s
 }
 

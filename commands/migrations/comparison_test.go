@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/review/access"
 	"github.com/dbbot/dbbot/ops/migrations/review/compare"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
@@ -22,9 +23,11 @@ func newComparedFixture(t *testing.T, sql string, report compare.Report) *Migrat
 	s := NewMigrationFixture(t, planner.GolangMigrate, map[string]string{
 		"0003_total.up.sql": MigrationFiles["0003_total.up.sql"], "0004_change.up.sql": sql,
 	})
-	s.Tools.Rehearsals, s.Trace = FakeRehearser{}, rehearse.Trace{
-		Server: "the same server", Version: 160003, IsOnRealServer: true, Comparison: &report,
-		Steps: []rehearse.Step{{Statements: []rehearse.Statement{TracedStatement(time.Millisecond)}}},
+	s.Tools.Rehearsals = FakeRehearser{}
+	s.Trace = rehearse.Observation{
+		Copy:       rehearse.Copy{Place: rehearse.LiveServer, Server: "the same server", Version: 160003},
+		Comparison: &report,
+		Steps:      []rehearse.Step{{Statements: []rehearse.Statement{TracedStatement(time.Millisecond)}}},
 	}
 	return s
 }
@@ -145,13 +148,22 @@ func TestSuccessfulRehearsalOverrulesPredictedError(t *testing.T) {
 }
 
 func TestUnfinishedRehearsalMakesPlanUnknown(t *testing.T) {
-	for want, trace := range map[string]rehearse.Trace{
-		"Not tried: The copy lacks web.":            {Server: "the same server", StopReason: "The copy lacks web."},
-		"Not tried: pg_dump is too old.":            {RefusalReason: "pg_dump is too old."},
-		"Not tried: It took longer than 9 seconds.": {StopReason: "It took longer than 9 seconds."},
-		"was not rehearsed. It changes a role.":     {Server: "the same server", Steps: []rehearse.Step{{RefusalReason: "It changes a role."}}},
+	for want, trace := range map[string]rehearse.Observation{
+		"Not tried: The copy lacks web.": {
+			Copy: rehearse.Copy{Server: "the same server"},
+			Gaps: NewGaps(gap.Stopped, "The copy lacks web."),
+		},
+		"Not tried: pg_dump is too old.":            {Gaps: NewGaps(gap.Refused, "pg_dump is too old.")},
+		"Not tried: It took longer than 9 seconds.": {Gaps: NewGaps(gap.Stopped, "It took longer than 9 seconds.")},
+		"was not rehearsed. It changes a role.": {
+			Copy:  rehearse.Copy{Server: "the same server"},
+			Steps: []rehearse.Step{{Gap: NewGaps(gap.File, "It changes a role.")[0]}},
+		},
 
-		"could not compare the values": {HasPassedOnLiveRows: true, Steps: make([]rehearse.Step, 1)},
+		"could not compare the values": {
+			Copy:  rehearse.Copy{Rows: rehearse.SmallTables},
+			Steps: make([]rehearse.Step, 1),
+		},
 	} {
 		s := newComparedFixture(t, "SELECT 1;", compare.Report{})
 		s.Trace = trace

@@ -40,7 +40,9 @@ func TestProductionWithoutStoreGetsCopyOrRedCard(t *testing.T) {
 		{"only a short point", overwrite, 6 * time.Hour, nil, full, ops.Warning, noBackup, "may last only 6 h"},
 		{"the provider is down", overwrite, week, down, nil, ops.OK, backup, ownDisk},
 	} {
-		s := NewRehearsedFixture(t, rehearse.Trace{HasRows: true, Steps: make([]rehearse.Step, 1)})
+		s := NewRehearsedFixture(
+			t, rehearse.Observation{Copy: rehearse.Copy{Rows: rehearse.AllRows}, Steps: make([]rehearse.Step, 1)},
+		)
 		s.WriteFile(t, "0004_note.up.sql", tt.sql)
 		if tt.history > 0 {
 			neon := NewFakeNeon()

@@ -31,7 +31,7 @@ func NewMigrationFixture(t testing.TB, tool planner.Tool, files map[string]strin
 	}}
 }
 
-func NewRehearsedFixture(t testing.TB, trace rehearse.Trace) *MigrationFixture {
+func NewRehearsedFixture(t testing.TB, trace rehearse.Observation) *MigrationFixture {
 	t.Helper()
 	s := NewMigrationFixture(t, planner.GolangMigrate, MigrationFiles)
 	s.Tools.Rehearsals = FakeRehearser{}

@@ -9,6 +9,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/review"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/harm"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/breaking"
 )
@@ -56,7 +57,7 @@ func (m migrationPreview) adviseOnOrder() (advice string, _ []answer.Button) {
 	case len(apps) == 0, m.hasRenames():
 	case slices.ContainsFunc(m.BreakingChanges, func(b breaking.Change) bool { return b.Kind == breaking.Renamed }):
 		return "Keep both names until the release is live.", nil
-	case len(drops) > 0 && m.Unchecked.FactsErr == nil:
+	case len(drops) > 0 && !m.Gaps.Has(gap.Facts):
 		return m.offerDeferral(apps, drops)
 	}
 	return "", nil

@@ -181,8 +181,8 @@ func (m migrationPreview) wholeFileTraceLines(step int) []answer.Text {
 
 	trace := m.Rehearsal.Steps[step]
 	var lines []answer.Text
-	if trace.RefusalReason != "" {
-		lines = append(lines, answer.PlainText("Not rehearsed: "+trace.RefusalReason))
+	if trace.WasSkipped() {
+		lines = append(lines, answer.PlainText("Not rehearsed: "+trace.Gap.String()))
 	}
 	if m.steps[step].Script.Mode != script.AsWritten || trace.WholeFile == nil {
 		return lines

@@ -128,10 +128,10 @@ func (t Tools) rehearsePendingColumns(
 	}
 
 	trace := session.Rehearse(ctx, review.ToParsedSteps(preview.steps), t.findOriginWithoutRows(ctx, target, steps))
-	if trace.ChangedColumns == nil {
+	if trace.Schema.ChangedColumns == nil {
 		return nil, notRehearsed
 	}
-	return trace.ChangedColumns, ""
+	return trace.Schema.ChangedColumns, ""
 }
 
 // findOriginWithoutRows counts the steps as merged if the configured branch has each of their files.

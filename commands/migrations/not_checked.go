@@ -3,10 +3,10 @@ package migrations
 import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 )
 
 const (
-	rehearsalIsOffText  = "The setting rehearse is off in dbbot.yml."
 	noLiveStatementText = "No live statement was checked."
 	hiddenStatementText = "The statements of other roles were not checked, because the role of url lacks pg_monitor."
 )
@@ -14,7 +14,7 @@ const (
 // listMissingEvidence returns the evidence that the plan lacks. A failed rehearsal is evidence.
 func (m migrationPreview) listMissingEvidence() (missing answer.MissingEvidence) {
 	if !m.HasPassedRehearsal() && m.Rehearsal.Failure == nil {
-		missing.Rehearsal = m.Unchecked.IncompleteReason
+		missing.Rehearsal = m.Gaps.FindMain().String()
 	}
 
 	switch report := m.Rehearsal.Comparison; {
@@ -39,7 +39,7 @@ func (m migrationPreview) describeLiveStatementGap() string {
 
 // notTriedSection says what dbbot has not tried, and why. It is nil if there is nothing.
 func (m migrationPreview) notTriedSection() *answer.Section {
-	reason := m.Unchecked.IncompleteReason
+	reason := m.Gaps.FindMain().String()
 	if reason == "" {
 		return nil
 	}
@@ -55,13 +55,11 @@ func (m migrationPreview) describeGapsOfRehearsal() (gaps string) {
 		return ""
 	}
 
-	if locale := m.Rehearsal.MissingLocale; locale != "" {
-		gaps = "It was not tried with the locale " + ops.PrintableName(locale) + "."
-	}
+	gaps = m.Gaps.FindKind(gap.OtherLocale).String()
 	if effects := m.Rehearsal.Effects; effects != nil && effects.LacksOverwrites {
 		gaps = answer.JoinNonEmpty(" ", gaps, "The tables have too many values to compare each one.")
 	}
-	if m.Unchecked.IncompleteReason == "" {
+	if m.Gaps.FindMain() == nil {
 		gaps = answer.JoinNonEmpty(" ", gaps, m.describeLiveStatementGap())
 	}
 	return gaps

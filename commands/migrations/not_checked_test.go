@@ -9,19 +9,20 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
 )
 
 func TestUntriedPlanIsNotGreenAndNeedsNoFurtherApproval(t *testing.T) {
 	for reason, tt := range map[string]struct {
 		isOff   bool
-		trace   rehearse.Trace
+		trace   rehearse.Observation
 		verdict ops.Severity
 	}{
 		"The setting rehearse is off in dbbot.yml.": {isOff: true, verdict: ops.Unknown},
-		"No server.": {trace: rehearse.Trace{SkipReason: "No server."}, verdict: ops.Unknown},
-		"No right.":  {trace: rehearse.Trace{RefusalReason: "No right."}, verdict: ops.Unknown},
-		"No time.":   {trace: rehearse.Trace{StopReason: "No time."}, verdict: ops.Unknown},
+		"No server.": {trace: rehearse.Observation{Gaps: NewGaps(gap.Skipped, "No server.")}, verdict: ops.Unknown},
+		"No right.":  {trace: rehearse.Observation{Gaps: NewGaps(gap.Refused, "No right.")}, verdict: ops.Unknown},
+		"No time.":   {trace: rehearse.Observation{Gaps: NewGaps(gap.Stopped, "No time.")}, verdict: ops.Unknown},
 	} {
 		s := newCardFixture(t, addGiftNote)
 		s.Tools.Rehearsals, s.Trace = FakeRehearser{IsDisabled: tt.isOff}, tt.trace

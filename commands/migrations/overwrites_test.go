@@ -34,7 +34,9 @@ func TestFileThatOverwritesValuesGetsBackupAndKeepsItsColour(t *testing.T) {
 		"no store":         {sql: overwrite, backups: FakeRequiredBackups{HasNoStore: true}, want: noBackup},
 		"turned off":       {sql: overwrite, rule: policy.Rule{Backup: policy.NoBackup}, want: noBackup},
 	} {
-		s := NewRehearsedFixture(t, rehearse.Trace{HasRows: true, Steps: make([]rehearse.Step, 1)})
+		s := NewRehearsedFixture(
+			t, rehearse.Observation{Copy: rehearse.Copy{Rows: rehearse.AllRows}, Steps: make([]rehearse.Step, 1)},
+		)
 		s.WriteFile(t, "0004_note.up.sql", tt.sql)
 		planned := s.WithPolicy(tt.rule, &tt.backups).Plan(t, "migrate up 1 orders")
 

@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/review"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/harm"
 	"github.com/dbbot/dbbot/ops/migrations/runner"
 	"github.com/dbbot/dbbot/ops/status/trend"
@@ -149,9 +150,12 @@ func (t Tools) previewAndRehearseMigration(
 	}
 
 	if !request.CanRehearse {
-		a.Unchecked.NoRehearsalReason = cmp.Or(t.Databases[a.Target.Database].NoRehearsalReason, rehearsalIsOffText)
+		off := gap.New(gap.TurnedOff)
+		if reason := t.Databases[a.Target.Database].NoRehearsalReason; reason != "" {
+			off.Err = &ops.Error{Message: reason}
+		}
+		a.Gaps.Add(gap.Skipped, off)
 	}
-	a.Unchecked.IncompleteReason = cmp.Or(a.Unchecked.IncompleteReason, a.Unchecked.NoRehearsalReason)
 	if len(a.Harms.OfDetector(harm.Names).ListWarnings()) > 0 {
 		a.usedColumns, _ = t.readUsedColumns(ctx, a.DatabaseMigrations) // a deferral reads them again, or fails
 		a.commitEnds = t.listLastMigrationsOfWaitingCommits(ctx, a.Target)
@@ -171,14 +175,14 @@ func (t Tools) buildReviewRequest(
 	ctx context.Context, session runner.Session, a *migrationPreview, wanted wantedSteps,
 ) review.Request {
 	request := review.Request{
-		Steps:          a.steps,
-		WaitingSteps:   a.waitingSteps,
-		Database:       session,
-		CanRehearse:    t.Rehearsals.CanRehearse(a.Target.Database),
-		IsReaderOnly:   wanted.skipsRehearsal,
-		DistrustReason: t.findDistrustReason(ctx, a.DatabaseMigrations, wanted),
-		IsNewDatabase:  a.Status.IsNewDatabase(),
-		ReadLiveCode:   sync.OnceValue(func() review.LiveCode { return t.readLiveApps(ctx, wanted.target) }),
+		Steps:         a.steps,
+		WaitingSteps:  a.waitingSteps,
+		Database:      session,
+		CanRehearse:   t.Rehearsals.CanRehearse(a.Target.Database),
+		IsReaderOnly:  wanted.skipsRehearsal,
+		Distrust:      t.findDistrust(ctx, a.DatabaseMigrations, wanted),
+		IsNewDatabase: a.Status.IsNewDatabase(),
+		ReadLiveCode:  sync.OnceValue(func() review.LiveCode { return t.readLiveApps(ctx, wanted.target) }),
 
 		ReadStatementReadings: func() []trend.StatementReading { return t.readStatementReadings(ctx, wanted.target) },
 	}

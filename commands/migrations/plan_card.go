@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/rules/policy"
 )
@@ -76,7 +77,7 @@ func (m migrationPreview) listCircumstances() (paragraphs []*answer.Section) {
 		}
 	}
 
-	if err := m.Unchecked.FactsErr; err != nil {
+	if err := m.Gaps.FindError(gap.Facts); err != nil {
 		reason := answer.PlainText("dbbot could not check the tables: " + answer.ErrorText(err))
 		paragraphs = append(paragraphs, answer.Paragraph(ops.Warning, reason))
 	}
@@ -88,7 +89,7 @@ func (m migrationPreview) addEvidence(short *answer.View) {
 	goodNews := m.describeWorkingStatements()
 	if short.Verdict() == ops.OK && !slices.ContainsFunc(m.Findings, isAllowed) {
 		trial := "Tried on a copy of the schema:"
-		if m.Rehearsal.HasRows {
+		if m.Rehearsal.Copy.HasRows() {
 			trial = "Tried on a copy of the rows:"
 		}
 		result := "no data loss, no long locks."

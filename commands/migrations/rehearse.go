@@ -12,26 +12,26 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrations/review"
 	"github.com/dbbot/dbbot/ops/migrations/review/compare"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
 	"github.com/dbbot/dbbot/ops/pg/script"
 )
 
-// findDistrustReason returns a sentence unless the files come from somebody who can push.
-func (t Tools) findDistrustReason(ctx context.Context, d DatabaseMigrations, wanted wantedSteps) string {
+// findDistrust returns a gap unless the files come from somebody who can push.
+func (t Tools) findDistrust(ctx context.Context, d DatabaseMigrations, wanted wantedSteps) *gap.Gap {
 	if wanted.revision == "" || wanted.isTrusted {
-		return ""
+		return nil
 	}
 
 	isOwn, err := t.Databases[d.Target.Database].Migrations.Repository.HasOwnCommit(ctx, d.Set.Commit.ID)
 	switch {
 	case err != nil:
-		return "dbbot could not check whether the files come from a fork: " + answer.ErrorText(err)
+		return &gap.Gap{Kind: gap.UnknownOrigin, Err: err}
 	case !isOwn:
-		return "No branch of the repository has this commit, so it may come from a fork. dbbot sends such SQL to no database."
+		return gap.New(gap.FromFork)
 	}
-	return ""
+	return nil
 }
 
 // describeFailureRisk returns the beginning of the title.
@@ -102,12 +102,12 @@ func (t Tools) dropOrphanedDatabasesAndReport(ctx context.Context, target ops.Ta
 
 func (m migrationPreview) describeScratchDatabase() string {
 	content := "made from the schema, without rows"
-	if f := m.Rehearsal.Failure; m.Rehearsal.HasPassedOnLiveRows || f != nil && f.IsOnLiveRows {
+	if f := m.Rehearsal.Failure; m.Rehearsal.HasPassedOnLiveRows() || (f != nil && f.IsOnLiveRows) {
 		content = "with the rows of the tables that the files use"
-	} else if m.Rehearsal.HasRows {
+	} else if m.Rehearsal.Copy.HasRows() {
 		content = "a copy with its rows"
 	}
-	return "a scratch database on " + m.Rehearsal.Server + ", " + content
+	return "a scratch database on " + m.Rehearsal.Copy.Server + ", " + content
 }
 
 // rehearsalFailureSection says which statement failed in the rehearsal, and whether the real run would fail too.
@@ -131,7 +131,7 @@ func (m migrationPreview) rehearsalFailureSection() *answer.Section {
 		section.Lines = append(section.Lines, answer.PlainText("PostgreSQL's hint: "+f.Hint))
 	}
 
-	doubt := f.Doubt + " This statement may still succeed, so check it before you approve."
+	doubt := f.Doubt.String() + " This statement may still succeed, so check it before you approve."
 	if f.Certain {
 		doubt = "The real database would also refuse it."
 	}
@@ -152,25 +152,26 @@ func (m migrationPreview) rehearsalFailureSection() *answer.Section {
 // untriedRowsSection is nil if the files have run on rows, or if rows cannot make them fail.
 func (m migrationPreview) untriedRowsSection() *answer.Section {
 	trace := m.Rehearsal
+	noRows := trace.Gaps.Find(gap.Rows).String()
 	unchecked := m.describeUncheckedStatement()
 	switch {
-	case trace.IsSlowOnRows:
+	case trace.Gaps.HasKind(gap.LongLocks):
 		return &answer.Section{
 			ID: "row_rehearsal", Title: rowRehearsalTitle, Severity: ops.Warning,
-			Summary: answer.PlainText(review.SlowFilesText),
+			Summary: answer.PlainText(noRows),
 		}
 	case m.WillFail():
 		return nil
 	case unchecked != "":
 		return &answer.Section{
 			ID: "not_tried_on_rows", Title: "Rows", Severity: ops.Unknown,
-			Summary: answer.PlainText(answer.JoinNonEmpty(" ", unchecked, trace.NoRowsReason)),
+			Summary: answer.PlainText(answer.JoinNonEmpty(" ", unchecked, noRows)),
 		}
-	case trace.HasRows, trace.NoRowsReason == "" && !m.MayDependOnRows():
+	case trace.Copy.HasRows(), !trace.Gaps.Has(gap.Rows) && !m.MayDependOnRows():
 		return nil
 	}
 
-	reason := cmp.Or(trace.NoRowsReason, "Existing rows can still make it fail.")
+	reason := cmp.Or(noRows, "Existing rows can still make it fail.")
 	return &answer.Section{ID: "not_tried_on_rows", Title: "Rows", Summary: answer.PlainText("It was not tried on rows. " + reason)}
 }
 
@@ -215,7 +216,7 @@ func (m migrationPreview) rehearsalLead() string {
 	}
 
 	lead := "It succeeded in a rehearsal"
-	if !trace.HasRows {
+	if !trace.Copy.HasRows() {
 		lead += " without rows"
 	}
 	if m.MayFail() {
@@ -230,13 +231,13 @@ const maxShownSchemaChanges = 12
 
 // schemaChangeSection lists the differences of the schema before and after the rehearsal. It is nil if there are none.
 func (m migrationPreview) schemaChangeSection() *answer.Section {
-	if len(m.Rehearsal.Changes) == 0 {
+	if len(m.Rehearsal.Schema.Changes) == 0 {
 		return nil
 	}
 	section := answer.Section{ID: "schema_changes", Title: "Schema changes"}
 	var summary []string
 	for _, action := range []rehearse.Action{rehearse.Removed, rehearse.Altered, rehearse.Added} {
-		changes := ops.Filter(m.Rehearsal.Changes, func(c rehearse.Change) bool { return c.Action == action })
+		changes := ops.Filter(m.Rehearsal.Schema.Changes, func(c rehearse.Change) bool { return c.Action == action })
 		if len(changes) == 0 {
 			continue
 		}
@@ -255,7 +256,7 @@ const minNotableDuration = 100 * time.Millisecond
 // rehearsedDurationLines says how long a statement took in the rehearsal. It says nothing if the scratch database had no rows.
 func (m migrationPreview) rehearsedDurationLines(step, statement int) []answer.Text {
 	s, _ := m.Rehearsal.StatementAt(step, statement)
-	if !m.Rehearsal.HasRows || s.Took < minNotableDuration {
+	if !m.Rehearsal.Copy.HasRows() || s.Took < minNotableDuration {
 		return nil
 	}
 	return []answer.Text{answer.Textf("It took %s on a copy of the rows.", ops.Duration(s.Took))}
@@ -264,33 +265,23 @@ func (m migrationPreview) rehearsedDurationLines(step, statement int) []answer.T
 // rehearsalNotes say where the rehearsal ran, how long it took, what the scratch database lacked, and why results are missing.
 func (m migrationPreview) rehearsalNotes() []answer.Text {
 	trace := m.Rehearsal
-	if trace.RefusalReason != "" || trace.Server == "" {
-		reason := cmp.Or(m.Unchecked.NoRehearsalReason, trace.RefusalReason, trace.StopReason)
+	if trace.Gaps.Has(gap.Refused) || trace.Copy.Server == "" {
+		reason := m.Gaps.Find(gap.Skipped, gap.Refused, gap.Stopped).String()
 		return []answer.Text{answer.PlainText(answer.JoinNonEmpty(" ", "Not rehearsed. Blocking is estimated by the linter's rules.", reason))}
 	}
 
-	summary := fmt.Sprintf("Rehearsed in %s (PostgreSQL %d)", m.describeScratchDatabase(), trace.Version/10000)
+	summary := fmt.Sprintf("Rehearsed in %s (PostgreSQL %d)", m.describeScratchDatabase(), trace.Copy.Version/10000)
 	if trace.Took > 0 {
 		summary += fmt.Sprintf(", in %.1f s", trace.Took.Seconds())
 	}
 
 	notes := []string{summary + "."}
-	if trace.StopReason != "" {
-		notes = append(notes, "The rehearsal stopped. The rest is estimated by the linter's rules. "+trace.StopReason)
+	if stop := m.Gaps.Find(gap.Stopped); stop != nil {
+		notes = append(notes, "The rehearsal stopped. The rest is estimated by the linter's rules. "+stop.String())
 	}
 
-	if len(trace.UntriedUpdates) > 0 {
-		tables := answer.JoinNames(trace.UntriedUpdates)
-		notes = append(notes, "A limit stopped dbbot from trying later updates of all rows in "+tables+".")
-	}
-
-	if len(trace.StandIns) > 0 {
-		notes = append(notes, "Stand-ins that do nothing replaced "+strings.Join(trace.StandIns, ", ")+
-			". Requests, schedules and the commands of jobs were not checked.")
-	}
-
-	if len(trace.Missing) > 0 {
-		notes = append(notes, "The scratch database lacked "+strings.Join(trace.Missing, "; ")+".")
+	for _, kind := range []gap.Kind{gap.UntriedUpdates, gap.StandIns, gap.MissingObjects} {
+		notes = append(notes, m.Gaps.FindKind(kind).String())
 	}
 
 	if c := trace.Comparison; c != nil {

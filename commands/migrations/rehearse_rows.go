@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/review"
 	"github.com/dbbot/dbbot/ops/migrations/review/compare"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
 	"github.com/dbbot/dbbot/ops/rules/approval"
@@ -61,7 +62,7 @@ func (t Tools) RehearseOnRows(ctx context.Context, r approval.Request) (result a
 
 	trace := t.Rehearsals.RehearseOnRows(ctx, r.Target.Database, current.Status, review.ToParsedSteps(steps))
 	section := rowRehearsalSection(trace, steps, t.Policy.ShowsRowKeys(r.Target))
-	return offerNewBackupIfRowsAreOld(section, trace, r), !trace.WasInterrupted
+	return offerNewBackupIfRowsAreOld(section, trace, r), !trace.Gaps.HasKind(gap.Closing)
 }
 
 var (
@@ -102,14 +103,14 @@ const (
 )
 
 // offerNewBackupIfRowsAreOld adds a button if newer rows may give another result.
-func offerNewBackupIfRowsAreOld(section answer.Section, trace rehearse.Trace, r approval.Request) answer.Section {
+func offerNewBackupIfRowsAreOld(section answer.Section, trace rehearse.Observation, r approval.Request) answer.Section {
 	maxAge, doubt := maxRowAgeAfterSuccess, "Newer rows may break it."
 	if trace.Failure != nil {
 		maxAge, doubt = maxRowAgeAfterFailure, "The rows may have been corrected since."
 	}
 
-	hasResult := section.Severity != ops.Unknown && !trace.RowsAt.IsZero()
-	if !hasResult || r.RequestedAt.Sub(trace.RowsAt) <= maxAge {
+	hasResult := section.Severity != ops.Unknown && !trace.Copy.RowsAt.IsZero()
+	if !hasResult || r.RequestedAt.Sub(trace.Copy.RowsAt) <= maxAge {
 		return section
 	}
 
@@ -145,9 +146,9 @@ func notMeasuredSection(reason string) answer.Section {
 const minNotableWait, minWarningWait = 100 * time.Millisecond, lint.MinWarningWait
 
 // rowRehearsalSection says how long the change took on the rows, who would wait for it, and which rows prevent it.
-func rowRehearsalSection(trace rehearse.Trace, steps []apply.PreparedStep, showsAllKeys bool) answer.Section {
-	if reason := trace.RefusalReason + trace.StopReason; reason != "" {
-		return notMeasuredSection(reason)
+func rowRehearsalSection(trace rehearse.Observation, steps []apply.PreparedStep, showsAllKeys bool) answer.Section {
+	if stop := trace.Gaps.Find(gap.Refused, gap.Stopped); stop != nil {
+		return notMeasuredSection(stop.String())
 	}
 
 	if trace.Failure != nil {
@@ -159,7 +160,9 @@ func rowRehearsalSection(trace rehearse.Trace, steps []apply.PreparedStep, shows
 	}
 
 	section := answer.Section{ID: "row_rehearsal", Title: rowRehearsalTitle, Severity: ops.OK}
-	section.Summary = answer.Textf("%s on the rows from %v.", ops.Duration(trace.StatementTime()), answer.MomentSpan(trace.RowsAt))
+	section.Summary = answer.Textf(
+		"%s on the rows from %v.", ops.Duration(trace.StatementTime()), answer.MomentSpan(trace.Copy.RowsAt),
+	)
 	waits := ops.Filter(trace.TableWaits(), func(w rehearse.TableWait) bool { return w.Duration >= minNotableWait })
 	for i, wait := range waits {
 		text := fmt.Sprintf("%s %s %s would wait %s.", answer.Capitalize(wait.Access), choosePreposition(wait.Access),
@@ -175,20 +178,18 @@ func rowRehearsalSection(trace rehearse.Trace, steps []apply.PreparedStep, shows
 		section.Severity = ops.Warning
 		section.Forecast = formatLockForecast(waits[0].Access, waits[0].Relation, waits[0].Duration)
 	}
-	if len(waits) > 0 && trace.UnmeasuredReason != "" {
+	if len(waits) > 0 && trace.Gaps.Has(gap.Waits) {
 		const note = "This is how long the locks last. Statements of the application were not measured: "
-		section.Lines = append(section.Lines, answer.PlainText(note+trace.UnmeasuredReason))
+		section.Lines = append(section.Lines, answer.PlainText(note+trace.Gaps.Find(gap.Waits).String()))
 	}
 
-	if trace.OmittedTables != "" {
-		const format = "The rows of %s were not tried, because the backup leaves them out."
-		section.Lines = append(section.Lines, answer.Textf(format, trace.OmittedTables))
-	}
+	section.Lines = append(section.Lines, answer.NonEmptyLines(trace.Gaps.FindKind(gap.OmittedRows).String())...)
 
 	for i, step := range trace.Steps {
-		if step.RefusalReason != "" {
+		if step.WasSkipped() {
 			section.Severity = ops.Unknown
-			section.Lines = append(section.Lines, answer.PlainText("Not tried: "+answer.ShortName(steps[i].Step.Migration.Name)+". "+step.RefusalReason))
+			name := answer.ShortName(steps[i].Step.Migration.Name)
+			section.Lines = append(section.Lines, answer.PlainText("Not tried: "+name+". "+step.Gap.String()))
 		}
 	}
 
@@ -210,7 +211,7 @@ func rowAccessFailureSection(report *compare.Report) *answer.Section {
 	return fillSection(section, ops.Map(harms[:min(len(harms), maxShownRisks)], describeAccessFailures))
 }
 
-func rowFailureSection(trace rehearse.Trace, step apply.PreparedStep, showsAllKeys bool) answer.Section {
+func rowFailureSection(trace rehearse.Observation, step apply.PreparedStep, showsAllKeys bool) answer.Section {
 	f := trace.Failure
 	where := answer.ShortName(step.Step.Migration.Name) + lineNumberSuffix(f.Line)
 	message := formatServerError(f.Message, f.Code)
@@ -246,6 +247,8 @@ func rowFailureSection(trace rehearse.Trace, step apply.PreparedStep, showsAllKe
 		}
 	}
 
-	section.Lines = append(section.Lines, answer.Textf("Tried on the rows from %v.", answer.MomentSpan(trace.RowsAt)))
+	section.Lines = append(
+		section.Lines, answer.Textf("Tried on the rows from %v.", answer.MomentSpan(trace.Copy.RowsAt)),
+	)
 	return section
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/review/compare"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
 	"github.com/dbbot/dbbot/ops/rules/approval"
@@ -25,9 +26,14 @@ func migrateUpRequest(t *testing.T, s *MigrationFixture) approval.Request {
 func TestRehearsalOnRowsResultsMatchGoldenFile(t *testing.T) {
 	rewrite := TracedStatement(3200*time.Millisecond, locking.Lock{Relation: "public.orders", Mode: locking.ShareRowExclusive, Scan: true})
 	rewrite.Trace.HeldModes = map[string]string{}
-	whole := rehearse.Trace{HasRows: true, RowsAt: time.Date(2026, 12, 23, 3, 0, 0, 0, time.UTC), Steps: []rehearse.Step{
-		{Statements: []rehearse.Statement{rewrite}}, {Statements: []rehearse.Statement{{Took: 37800 * time.Millisecond}}}, {},
-	}}
+	whole := rehearse.Observation{
+		Copy: rehearse.Copy{Rows: rehearse.AllRows, RowsAt: time.Date(2026, 12, 23, 3, 0, 0, 0, time.UTC)},
+		Steps: []rehearse.Step{
+			{Statements: []rehearse.Statement{rewrite}},
+			{Statements: []rehearse.Statement{{Took: 37800 * time.Millisecond}}},
+			{},
+		},
+	}
 	refused := rehearse.Failure{
 		Step: 1, Line: 1, Code: "23514", Message: `check constraint "paid" of relation "orders" is violated by some row`,
 		Rows: &rehearse.OffendingRows{Table: "orders", Count: 3, Keys: []string{"4", "9", "17"}, AreKeysOpaque: true, RepairSQL: "UPDATE orders SET total = … WHERE id IN (4, 9, 17);"},
@@ -37,16 +43,19 @@ func TestRehearsalOnRowsResultsMatchGoldenFile(t *testing.T) {
 	unknown := refused
 	unknown.Rows = nil
 	var text strings.Builder
-	for _, change := range []func(*rehearse.Trace){
-		func(*rehearse.Trace) {},
-		func(r *rehearse.Trace) { r.Failure = &refused },
-		func(r *rehearse.Trace) { r.Failure = &named },
-		func(r *rehearse.Trace) { r.Failure = &unknown },
-		func(r *rehearse.Trace) {
-			r.Steps = []rehearse.Step{{}, {RefusalReason: "Line 2, ALTER ROLE, acts outside the database."}, {}}
+	for _, change := range []func(*rehearse.Observation){
+		func(*rehearse.Observation) {},
+		func(r *rehearse.Observation) { r.Failure = &refused },
+		func(r *rehearse.Observation) { r.Failure = &named },
+		func(r *rehearse.Observation) { r.Failure = &unknown },
+		func(r *rehearse.Observation) {
+			r.Steps = []rehearse.Step{{}, {Gap: SampleRehearsal().Steps[1].Gap}, {}}
 		},
-		func(r *rehearse.Trace) {
-			*r = rehearse.Trace{HasRows: true, RefusalReason: "orders has no verified backup. Take one: /db backup now."}
+		func(r *rehearse.Observation) {
+			*r = rehearse.Observation{
+				Copy: rehearse.Copy{Rows: rehearse.AllRows},
+				Gaps: NewGaps(gap.Refused, "orders has no verified backup. Take one: /db backup now."),
+			}
 		},
 	} {
 		trace := whole
@@ -74,7 +83,13 @@ func TestRehearsalOnOldRowsOffersNewBackup(t *testing.T) {
 		{9 * time.Hour, nil, false}, {72 * time.Hour, nil, true}, {9 * time.Hour, failure, true}, {-time.Second, failure, false},
 	} {
 		s := NewMigrationFixture(t, planner.GolangMigrate, MigrationFiles)
-		s.Tools.Rehearsals = FakeRehearser{OnRows: rehearse.Trace{HasRows: true, RowsAt: requestedAt.Add(-tt.age), Failure: tt.failure}, IsDisabled: true}
+		s.Tools.Rehearsals = FakeRehearser{
+			OnRows: rehearse.Observation{
+				Copy:    rehearse.Copy{Rows: rehearse.AllRows, RowsAt: requestedAt.Add(-tt.age)},
+				Failure: tt.failure,
+			},
+			IsDisabled: true,
+		}
 		r := migrateUpRequest(t, s)
 		r.RequestedAt = requestedAt
 
@@ -94,7 +109,10 @@ func TestRehearsalOnRowsReportsQueriesThatOnlyFailOnRows(t *testing.T) {
 		failure.NeedsRows = needsRows
 		s := NewMigrationFixture(t, planner.GolangMigrate, MigrationFiles)
 		report := compare.Report{AccessFailures: []compare.AccessFailure{failure}}
-		s.Tools.Rehearsals = FakeRehearser{OnRows: rehearse.Trace{HasRows: true, Comparison: &report}, IsDisabled: true}
+		s.Tools.Rehearsals = FakeRehearser{
+			OnRows:     rehearse.Observation{Copy: rehearse.Copy{Rows: rehearse.AllRows}, Comparison: &report},
+			IsDisabled: true,
+		}
 
 		section, _ := s.Tools.RehearseOnRows(t.Context(), migrateUpRequest(t, s))
 		if section.Severity != want {
@@ -107,7 +125,7 @@ func TestFailureOnRowsReplacesOnlyPredictionForSameStatement(t *testing.T) {
 	for statement, keepsPrediction := range []bool{true, false} {
 		s := newCardFixture(t, addGiftNote+"ALTER TABLE orders ADD code text NOT NULL;")
 		failure := rehearse.Failure{Statement: statement, Message: "contains null values"}
-		s.Tools.Rehearsals = FakeRehearser{OnRows: rehearse.Trace{Failure: &failure}, IsDisabled: true}
+		s.Tools.Rehearsals = FakeRehearser{OnRows: rehearse.Observation{Failure: &failure}, IsDisabled: true}
 
 		r := planRequest(t, s, "migrate up orders")
 		result, _ := s.Tools.RehearseOnRows(t.Context(), r)

@@ -10,6 +10,7 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
@@ -30,11 +31,11 @@ func TestRehearsalAppearsInViewButNotInApprovedPlan(t *testing.T) {
 func TestMigrationPlanSaysThatRehearsalSucceeded(t *testing.T) {
 	trace := SampleRehearsal()
 	trace.Steps[1] = rehearse.Step{Statements: make([]rehearse.Statement, 2)}
-	for rows, want := range map[bool]string{
-		true:  "It succeeded in a rehearsal. No live statement was checked. No down",
-		false: "It succeeded in a rehearsal without rows. No live statement was checked. No down",
+	for rows, want := range map[rehearse.Rows]string{
+		rehearse.AllRows: "It succeeded in a rehearsal. No live statement was checked. No down",
+		rehearse.NoRows:  "It succeeded in a rehearsal without rows. No live statement was checked. No down",
 	} {
-		trace.HasRows = rows
+		trace.Copy.Rows = rows
 		if lead := NewRehearsedFixture(t, trace).Plan(t, "migrate up orders").View.Lead.String(); !strings.Contains(lead, want) {
 			t.Errorf("lead = %s, want %q", lead, want)
 		}
@@ -43,9 +44,11 @@ func TestMigrationPlanSaysThatRehearsalSucceeded(t *testing.T) {
 
 func TestLongListOfSchemaChangesIsTruncated(t *testing.T) {
 	trace := SampleRehearsal()
-	trace.Changes = nil
+	trace.Schema.Changes = nil
 	for range 40 {
-		trace.Changes = append(trace.Changes, rehearse.Change{Action: rehearse.Added, Kind: "table", Name: "one"})
+		trace.Schema.Changes = append(
+			trace.Schema.Changes, rehearse.Change{Action: rehearse.Added, Kind: "table", Name: "one"},
+		)
 	}
 	text := NewRehearsedFixture(t, trace).Plan(t, "migrate up orders").View.FormatText()
 	if !strings.Contains(text, "Schema changes: 40 new, in the rehearsal\n  new: table one, table one") || !strings.Contains(text, "table one and 28 more\n") {
@@ -55,11 +58,14 @@ func TestLongListOfSchemaChangesIsTruncated(t *testing.T) {
 
 func TestFailedRehearsalMakesPlanSevereOrRefusesIt(t *testing.T) {
 	trace := SampleRehearsal()
-	trace.Steps, trace.Took, trace.HasRows, trace.Changes = trace.Steps[:2], time.Second, false, nil
+	trace.Steps = trace.Steps[:2]
+	trace.Took = time.Second
+	trace.Copy.Rows = rehearse.NoRows
+	trace.Schema.Changes = nil
 	trace.Steps[1] = rehearse.Step{Statements: nil}
 	trace.Failure = &rehearse.Failure{
 		Step: 1, Statement: 0, Line: 1, Column: 34, Code: "P0001", Message: "a function raised an error. The error text may contain row values, so read it in PostgreSQL's log",
-		Doubt: "The scratch database has no rows, and the statement may need some.",
+		Doubt: gap.New(gap.NoRows),
 	}
 	s := NewRehearsedFixture(t, trace)
 	planned := s.Plan(t, "migrate up orders")
@@ -69,7 +75,11 @@ func TestFailedRehearsalMakesPlanSevereOrRefusesIt(t *testing.T) {
 	ExpectGolden(t, "migrate_up_rehearsal_doubt.golden", planned.View.FormatText()+"\n")
 
 	certain := *trace.Failure
-	certain.Certain, certain.Doubt, certain.Code, certain.Message, certain.Hint = true, "", "42703", `column "nota" does not exist`, `Perhaps you meant to reference the column "orders.note".`
+	certain.Certain = true
+	certain.Doubt = nil
+	certain.Code = "42703"
+	certain.Message = `column "nota" does not exist`
+	certain.Hint = `Perhaps you meant to reference the column "orders.note".`
 	trace.Failure = &certain
 	s = NewRehearsedFixture(t, trace)
 	_, err := s.ParseChange(t, "migrate up orders").Plan(t.Context())
@@ -86,12 +96,27 @@ func TestMigrationPlanExplainsWhyRehearsalIsIncomplete(t *testing.T) {
 	first := SampleRehearsal()
 	first.Steps, first.Took = first.Steps[:1], 0
 	for _, tt := range []struct {
-		modify func(*rehearse.Trace)
+		modify func(*rehearse.Observation)
 		want   []string
 	}{
-		{func(r *rehearse.Trace) { *r = rehearse.Trace{RefusalReason: "The rehearsal server is a replica."} }, []string{"Not rehearsed. Blocking is estimated by the linter's rules. The rehearsal server is a replica."}},
-		{func(r *rehearse.Trace) { *r = rehearse.Trace{StopReason: "dbbot is stopping."} }, []string{"Not rehearsed. Blocking is estimated by the linter's rules. dbbot is stopping."}},
-		{func(r *rehearse.Trace) { r.StopReason = "It took longer than 60 seconds." }, []string{"The rehearsal stopped. The rest is estimated by the linter's rules. It took longer than 60 seconds."}},
+		{
+			func(r *rehearse.Observation) {
+				*r = rehearse.Observation{Gaps: NewGaps(gap.Refused, "The rehearsal server is a replica.")}
+			},
+			[]string{"Not rehearsed. Blocking is estimated by the linter's rules. The rehearsal server is a replica."},
+		},
+		{
+			func(r *rehearse.Observation) {
+				*r = rehearse.Observation{Gaps: NewGaps(gap.Stopped, "dbbot is stopping.")}
+			},
+			[]string{"Not rehearsed. Blocking is estimated by the linter's rules. dbbot is stopping."},
+		},
+		{
+			func(r *rehearse.Observation) { r.Gaps = NewGaps(gap.Stopped, "It took longer than 60 seconds.") },
+			[]string{
+				"The rehearsal stopped. The rest is estimated by the linter's rules. It took longer than 60 seconds.",
+			},
+		},
 	} {
 		trace := first
 		tt.modify(&trace)
@@ -144,7 +169,7 @@ func TestReadOnlyUserGetsNoRehearsal(t *testing.T) {
 }
 
 func TestMigrateStatusListsOrphanedScratchDatabases(t *testing.T) {
-	s := NewRehearsedFixture(t, rehearse.Trace{})
+	s := NewRehearsedFixture(t, rehearse.Observation{})
 	s.Tools.Rehearsals = FakeRehearser{Orphaned: []rehearse.OrphanedDatabase{
 		{Name: "dbbot_scratch_rehearsal_a", Comment: "dbbot rehearsal of migrations of orders, begun 2026-11-23 03:12 UTC. It may be dropped when nobody is connected to it."},
 		{Name: "dbbot_scratch_rehearsal_b", Sessions: 2},
@@ -185,16 +210,22 @@ func TestPlanSaysNotTriedOnRowsOnlyIfRowsMatter(t *testing.T) {
 
 func TestUncountedCastOrWriteIsUnknownUnlessTriedOnRows(t *testing.T) {
 	const sql = "UPDATE orders SET total = add_tax(total) WHERE id = 1"
-	passed := rehearse.Trace{HasRows: true, HasPassedOnLiveRows: true, Effects: &lint.Effects{}}
+	passed := rehearse.Observation{Copy: rehearse.Copy{Rows: rehearse.SmallTables}, Effects: &lint.Effects{}}
 
 	for name, tt := range map[string]struct {
-		trace rehearse.Trace
+		trace rehearse.Observation
 		want  ops.Severity
 	}{
-		"schema only": {rehearse.Trace{}, ops.Unknown},
-		"large table": {rehearse.Trace{NoRowsReason: "The table is too large."}, ops.Unknown},
-		"stopped":     {rehearse.Trace{HasRows: true, StopReason: "It took too long."}, ops.Unknown},
-		"tried":       {passed, ops.OK},
+		"schema only": {rehearse.Observation{}, ops.Unknown},
+		"large table": {rehearse.Observation{Gaps: NewGaps(gap.Rows, "The table is too large.")}, ops.Unknown},
+		"stopped": {
+			rehearse.Observation{
+				Copy: rehearse.Copy{Rows: rehearse.AllRows},
+				Gaps: NewGaps(gap.Stopped, "It took too long."),
+			},
+			ops.Unknown,
+		},
+		"tried": {passed, ops.OK},
 	} {
 		s := NewMigrationFixture(t, planner.GolangMigrate, map[string]string{"3_old.up.sql": "", "4_new.up.sql": sql})
 		s.Tools.Rehearsals = FakeRehearser{}
@@ -210,7 +241,10 @@ func TestUncountedCastOrWriteIsUnknownUnlessTriedOnRows(t *testing.T) {
 
 func TestFilesThatAreSlowOnSmallTablesGetWarning(t *testing.T) {
 	s := NewMigrationFixture(t, planner.GolangMigrate, map[string]string{"3_old.up.sql": "", "4_new.up.sql": "CREATE TABLE t ()"})
-	s.Tools.Rehearsals, s.Trace = FakeRehearser{}, rehearse.Trace{IsSlowOnRows: true}
+	s.Tools.Rehearsals = FakeRehearser{}
+	s.Trace = rehearse.Observation{
+		Gaps: gap.List{{Part: gap.Rows, Kind: gap.LongLocks}},
+	}
 	if card := s.Plan(t, "migrate up orders").View.Short; card.Severity != ops.Warning || !strings.Contains(card.FormatText(), "stopped the files") {
 		t.Errorf("got\n%s\nwant a warning about the time", card.FormatText())
 	}

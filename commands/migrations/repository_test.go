@@ -123,7 +123,10 @@ func TestPlanSendsSQLOfForkToNoDatabase(t *testing.T) {
 	for _, isFork := range []bool{true, false} {
 		s, r := newGitFixture(t)
 		r.isFork = isFork
-		s.Tools.Rehearsals, s.Trace = FakeRehearser{}, rehearse.Trace{Server: "the same server"}
+		s.Tools.Rehearsals = FakeRehearser{}
+		s.Trace = rehearse.Observation{
+			Copy: rehearse.Copy{Server: "the same server"},
+		}
 
 		got := answerOrRefusalWithHint(t, s, "migrate plan orders from #12")
 		if strings.Contains(got, "may come from a fork") != isFork || strings.Contains(got, "Rehearsed in") == isFork || (len(s.FactSteps) == 0) != isFork {

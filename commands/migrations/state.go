@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/review"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/harm"
 	"github.com/dbbot/dbbot/ops/migrations/runner"
 	"github.com/dbbot/dbbot/ops/migrations/watched"
@@ -278,7 +279,7 @@ func (t Tools) PendingAccessFindings(ctx context.Context, s DatabaseMigrations) 
 	session := t.Migrator.NewSession(s.Target.Database)
 	defer session.Close()
 	result, err := review.Run(ctx, review.Request{Steps: apply.ParseSteps(planned), Database: session})
-	if err := cmp.Or(err, result.Unchecked.FactsErr); err != nil {
+	if err := cmp.Or(err, result.Gaps.FindError(gap.Facts)); err != nil {
 		return []ops.Finding{{
 			Topic: accessTopic, Severity: ops.Unknown,
 			Summary: strings.TrimSuffix(answer.ErrorText(err), "."),

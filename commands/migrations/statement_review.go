@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/review"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/pg/script"
 )
@@ -46,7 +47,7 @@ func ReviewStatement(
 ) (StatementReview, error) {
 	steps := []apply.PreparedStep{step}
 	result, err := review.Run(ctx, review.Request{Steps: steps, Database: database})
-	if err := cmp.Or(err, result.Unchecked.FactsErr); err != nil {
+	if err := cmp.Or(err, result.Gaps.FindError(gap.Facts)); err != nil {
 		return StatementReview{}, err
 	}
 

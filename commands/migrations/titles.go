@@ -35,7 +35,7 @@ func formatTitles(steps []apply.PreparedStep, result review.Result) (title, past
 	}
 
 	changes := summarizeSteps(steps).MarkHarmful(listWorstStatements(steps, result))
-	changes = changes.OmitKeptColumns(result.Rehearsal.KeptColumns)
+	changes = changes.OmitKeptColumns(result.Rehearsal.Schema.KeptColumns)
 	return changes.Title(verb+count) + suffix, changes.PastTitle(pastVerb+count) + suffix
 }
 

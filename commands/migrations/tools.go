@@ -81,7 +81,9 @@ type Rehearser interface {
 	CanRehearseOnBackup(database string) bool
 	NeedsBackup(ctx context.Context, database string, steps []lint.ParsedStep) (bool, error)
 	// RehearseOnRows uses a copy of the rows. It returns when the rehearsal has ended, which can take minutes.
-	RehearseOnRows(ctx context.Context, database string, current planner.Status, steps []lint.ParsedStep) rehearse.Trace
+	RehearseOnRows(
+		ctx context.Context, database string, current planner.Status, steps []lint.ParsedStep,
+	) rehearse.Observation
 	// FindAndDropOrphaned finds scratch databases whose process has ended. It also drops those that no session uses.
 	FindAndDropOrphaned(ctx context.Context, database string) ([]rehearse.OrphanedDatabase, error)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/reverse"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 	"github.com/dbbot/dbbot/ops/rules/policy"
@@ -42,7 +43,10 @@ func newReversibleFixture(t *testing.T) (*MigrationFixture, *strings.Builder) {
 	t.Helper()
 	s, log := newLoggingFixture(t, map[string]string{"3_total.up.sql": "SELECT 1;", "4_note.up.sql": addNoteSQL})
 	s.Tools.Rehearsals = FakeRehearser{}
-	s.Trace = rehearse.Trace{Steps: make([]rehearse.Step, 1), Reverses: reverse.Set{Reverses: []*reverse.Reverse{{}}}}
+	s.Trace = rehearse.Observation{
+		Steps:    make([]rehearse.Step, 1),
+		Reverses: reverse.Set{Reverses: []*reverse.Reverse{{}}},
+	}
 	return s, log
 }
 
@@ -68,7 +72,7 @@ func TestPromiseOutlastsOnlyAnIncompleteRehearsal(t *testing.T) {
 	recheck := s.ParseChange(t, "migrate up orders").LimitToPlan(approved)
 	proved := s.Trace
 
-	s.Trace = rehearse.Trace{RefusalReason: "The schema could not be read."}
+	s.Trace = rehearse.Observation{Gaps: NewGaps(gap.Refused, "The schema could not be read.")}
 	if planned, err := recheck.Plan(t.Context()); err != nil || !bytes.Equal(planned.Plan, approved) {
 		t.Errorf("after an incomplete rehearsal: got %s, %v, want %s", planned.Plan, err, approved)
 	}

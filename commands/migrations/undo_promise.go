@@ -31,7 +31,7 @@ type sessionWithoutReverses struct{ runner.Session }
 
 func (s sessionWithoutReverses) Rehearse(
 	ctx context.Context, steps []lint.ParsedStep, origin review.Origin,
-) rehearse.Trace {
+) rehearse.Observation {
 	trace := s.Session.Rehearse(ctx, steps, origin)
 	trace.Reverses = newSkippedSet(len(steps))
 	return trace

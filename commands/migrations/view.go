@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/review/access"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/harm"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/locking"
@@ -119,7 +120,7 @@ func (m migrationPreview) summarizeLinterWarnings() string {
 	switch {
 	case counts != "":
 		return "The linter warns: " + counts + "."
-	case m.Unchecked.FactsErr != nil:
+	case m.Gaps.Has(gap.Facts):
 		return "The linter could not check the tables."
 	}
 
@@ -282,8 +283,12 @@ func redactedFileSQL(file *planner.File, bytesLeft *int) answer.Code {
 // executionNotesSection explains how the steps run and where the facts come from.
 func (m migrationPreview) executionNotesSection() *answer.Section {
 	lines := answer.NonEmptyLines("Each statement waits at most 2 s for a lock, then retries later.")
-	if m.Unchecked.FactsErr != nil {
-		lines = append(lines, answer.PlainText("The table sizes could not be read: "+answer.ErrorText(m.Unchecked.FactsErr)))
+	if m.Gaps.Has(gap.Facts) {
+		lines = append(
+			lines, answer.PlainText(
+				"The table sizes could not be read: "+answer.ErrorText(m.Gaps.FindError(gap.Facts)),
+			),
+		)
 	}
 
 	lines = slices.Concat(lines, m.describeStop(), m.rehearsalNotes(), ops.Map(m.Status.Notes, answer.PlainText))

@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
 )
@@ -26,8 +27,6 @@ const (
 	maxTablesOnCard    = 4
 	maxListedKinds     = 7
 	maxTablesInDetails = 200
-
-	uncomparedDefinitionsText = "dbbot could not compare the old and the new definitions."
 )
 
 // addChangesAndSQL adds what changes, and then the SQL. If the message has no room for that, or if dbbot has generated
@@ -99,7 +98,7 @@ func (m migrationPreview) addIntent(short *answer.View) {
 
 func (m migrationPreview) listChanges(sql string) []answer.Text {
 	size := answer.FormatGroupedCount(int64(strings.Count(sql, "\n")+1), "line") + " of SQL"
-	net := summarizeSteps(m.listStepsWithoutValues()).OmitKeptColumns(m.Rehearsal.KeptColumns)
+	net := summarizeSteps(m.listStepsWithoutValues()).OmitKeptColumns(m.Rehearsal.Schema.KeptColumns)
 	changes := net.ListChanges(maxListedKinds)
 	lines := []answer.Text{{answer.StrongSpan("In " + size + ":")}}
 	switch {
@@ -126,8 +125,8 @@ func (m migrationPreview) describeFacts(maxTables int) (lines []answer.Text) {
 		lines = answer.NonEmptyLines("Changed rows of " + answer.JoinNames(written) + ": not counted.")
 	}
 
-	if m.Rehearsal.LacksDefinitions {
-		lines = append(lines, answer.PlainText(uncomparedDefinitionsText))
+	if uncompared := m.Gaps.FindKind(gap.UncomparedDefinitions); uncompared != nil {
+		lines = append(lines, answer.PlainText(uncompared.String()))
 	}
 	return lines
 }

@@ -162,8 +162,8 @@ func TestWarningAboutPolicyIsMaskedAndNotRepeated(t *testing.T) {
 func TestPullRequestGetsOnlyNamesOfDefinitions(t *testing.T) {
 	f := newCommentFixture(t)
 	f.commenter.Tools.Rehearsals = FakeRehearser{}
-	f.database.Trace = rehearse.Trace{
-		Server:     "a temporary server",
+	f.database.Trace = rehearse.Observation{
+		Copy:       rehearse.Copy{Server: "a temporary server"},
 		Steps:      make([]rehearse.Step, 1),
 		Comparison: &compare.Report{Definitions: listManyDefinitions()},
 	}

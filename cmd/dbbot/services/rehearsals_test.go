@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/review"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
 	"github.com/dbbot/dbbot/ops/testkit"
@@ -42,7 +43,8 @@ func TestRehearsalRunsOnConfiguredServerAndLeavesNothing(t *testing.T) {
 		session := r.NewSession("shop")
 		got := session.Rehearse(t.Context(), steps, review.Merged)
 		session.Close()
-		if got.RefusalReason+got.StopReason != "" || got.Failure != nil || len(got.Steps) != len(steps) || got.Server != "the same server" || len(got.Missing) > 0 {
+		if got.Gaps.Has(gap.Refused, gap.Stopped) || got.Failure != nil || len(got.Steps) != len(steps) ||
+			got.Copy.Server != "the same server" || got.Gaps.HasKind(gap.MissingObjects) {
 			t.Errorf("%s: trace = %+v %+v, want all steps to succeed on the same server", s.Tool, got, got.Failure)
 		}
 		rehearser.Close()
@@ -80,7 +82,8 @@ func TestRehearsalsAreOnlyAvailableWhereConfigured(t *testing.T) {
 	if left, err := r.FindAndDropOrphaned(t.Context(), "quiet"); left != nil || err != nil {
 		t.Errorf("orphaned databases = %v, %v, want none", left, err)
 	}
-	if got := r.NewSession("branch").Rehearse(t.Context(), nil, review.Merged); !strings.HasPrefix(got.RefusalReason, "The url of branch ") {
+	got := r.NewSession("branch").Rehearse(t.Context(), nil, review.Merged)
+	if !strings.HasPrefix(got.Gaps.Find(gap.Refused).String(), "The url of branch ") {
 		t.Errorf("trace = %+v, want a refusal because of the URL", got)
 	}
 }

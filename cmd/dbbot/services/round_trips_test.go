@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/review"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
@@ -164,7 +165,7 @@ func TestSessionOfPlanLogsInAgainAfterSuspension(t *testing.T) {
 	testkit.FailOnError(t, err)
 
 	s.network.Suspend(0)
-	if trace := session.Rehearse(t.Context(), nil, review.Merged); trace.RefusalReason+trace.StopReason != "" {
+	if trace := session.Rehearse(t.Context(), nil, review.Merged); trace.Gaps.Has(gap.Refused, gap.Stopped) {
 		t.Errorf("trace = %+v, want a complete rehearsal", trace)
 	}
 	s.network.Suspend(0)
@@ -178,7 +179,8 @@ func TestRehearsalSaysThatTheDatabaseIsUnreachable(t *testing.T) {
 	url := ops.Secret("postgres://nobody:hunter2@" + clustertest.UnusedAddress(t) + "/none")
 	d := config.Database{Name: "orders", MigrateURL: url, Migrations: &config.Migrations{Rehearse: config.RehearseSchema}}
 	got := NewMigrations(config.Config{Databases: []config.Database{d}}, nil, nil, nil).NewSession("orders").Rehearse(t.Context(), nil, review.Merged)
-	if !strings.HasPrefix(got.RefusalReason, "orders is unreachable: nothing listens") || strings.Contains(got.RefusalReason, "hunter2") {
+	if !strings.HasPrefix(got.Gaps.Find(gap.Refused).String(), "orders is unreachable: nothing listens") ||
+		strings.Contains(got.Gaps.Find(gap.Refused).String(), "hunter2") {
 		t.Errorf("trace = %+v, want a refusal without the password", got)
 	}
 }

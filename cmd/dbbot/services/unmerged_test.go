@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/review"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
 	"github.com/dbbot/dbbot/ops/migrations/runner"
 	"github.com/dbbot/dbbot/ops/pg/scratchserver"
@@ -54,9 +55,10 @@ func TestUnmergedFilesMeetLiveServerOnlyWithoutTemporaryServer(t *testing.T) {
 		testkit.FailOnError(t, err)
 		testkit.FailOnError(t, rehearser.Machine.Close())
 
-		reason := result.Unchecked.NoRehearsalReason
-		if result.Rehearsal.IsOnRealServer != (tt.wantReason == "") || !strings.Contains(reason, tt.wantReason) {
-			t.Errorf("%+v: rehearsed on %q, and not tried because of %q", tt, result.Rehearsal.Server, reason)
+		reason := result.Gaps.Find(gap.Skipped).String()
+		if (result.Rehearsal.Copy.Place == rehearse.LiveServer) != (tt.wantReason == "") ||
+			!strings.Contains(reason, tt.wantReason) {
+			t.Errorf("%+v: rehearsed on %q, and not tried because of %q", tt, result.Rehearsal.Copy.Server, reason)
 		}
 	}
 }
@@ -95,10 +97,11 @@ func TestDefaultRehearsesOnlyOnTemporaryServer(t *testing.T) {
 		testkit.FailOnError(t, rehearser.Machine.Close())
 
 		isWanted := tt.wantReason == ""
-		if result.HasPassedRehearsal() != isWanted || result.Rehearsal.IsOnTemporaryServer != isWanted {
-			t.Errorf("%+v: rehearsed on %q", tt, result.Rehearsal.Server)
+		if result.HasPassedRehearsal() != isWanted ||
+			(result.Rehearsal.Copy.Place == rehearse.TemporaryServer) != isWanted {
+			t.Errorf("%+v: rehearsed on %q", tt, result.Rehearsal.Copy.Server)
 		}
-		if reason := result.Unchecked.NoRehearsalReason; !strings.Contains(reason, tt.wantReason) {
+		if reason := result.Gaps.Find(gap.Skipped).String(); !strings.Contains(reason, tt.wantReason) {
 			t.Errorf("%+v: not tried because of %q", tt, reason)
 		}
 	}

@@ -133,7 +133,7 @@ func (s *shop) rehearse(files ...string) reverse.Set {
 	defer session.Close()
 	trace := session.Rehearse(s.t.Context(), review.ToParsedSteps(apply.ParseSteps(s.upSteps)), review.Merged)
 	if trace.Reverses.Reverses == nil {
-		s.t.Fatalf("the rehearsal is incomplete: %+v %s %s", trace.Failure, trace.RefusalReason, trace.StopReason)
+		s.t.Fatalf("the rehearsal is incomplete: %+v %v", trace.Failure, trace.Gaps)
 	}
 	return trace.Reverses
 }

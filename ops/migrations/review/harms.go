@@ -7,10 +7,10 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/review/access"
 	"github.com/dbbot/dbbot/ops/migrations/review/compare"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/harm"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/breaking"
-	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
 )
 
 // listHarms converts the results of all detectors, and merges them. Their order decides between equal evidence.
@@ -73,21 +73,17 @@ func (r Result) listRehearsalHarms() (found harm.List) {
 		found = append(found, h)
 	}
 
-	if r.Rehearsal.IsSlowOnRows {
+	if slow := r.Rehearsal.Gaps.FindKind(gap.LongLocks); slow != nil {
 		h := harm.Harm{Kind: harm.Blocks, Level: ops.Warning, Evidence: harm.Observed, Detector: harm.Rehearsal}
-		h.Finding = newFinding(anyStep, SlowFilesText)
+		h.Finding = newFinding(anyStep, slow.String())
 		found = append(found, h)
 	}
 	return found
 }
 
-// SlowFilesText describes files that have reached the time limit on rows.
-var SlowFilesText = "dbbot stopped the files after " + ops.Duration(rehearse.MaxTimeOnSmallTables).String() +
-	" on a copy. The real run holds its locks that long, or longer."
-
 // listPrismaHarms repeats Prisma's warnings for files without one of the linter. A new database has nothing to lose.
 func (r Result) listPrismaHarms(known harm.List) (found harm.List) {
-	if r.isNewDatabase && r.Unchecked.FactsErr == nil && !known.NeedsBackup() {
+	if r.isNewDatabase && !r.Gaps.Has(gap.Facts) && !known.NeedsBackup() {
 		return nil
 	}
 

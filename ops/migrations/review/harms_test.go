@@ -7,6 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/review/compare"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/harm"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
@@ -120,7 +121,10 @@ func TestPrismaWarningsRemainOnlyForWhatDbbotHasNotChecked(t *testing.T) {
 		"rehearsed":                  {isRehearsed: true},
 		"rehearsed without any rows": {isRehearsed: true, factsErr: ops.ErrUnavailable, want: []string{rows}},
 	} {
-		result := Result{Evidence: Evidence{TracedSteps: steps}, Unchecked: Unchecked{FactsErr: tt.factsErr}}
+		result := Result{Evidence: Evidence{TracedSteps: steps}}
+		if tt.factsErr != nil {
+			result.Gaps.Add(gap.Facts, &gap.Gap{Kind: gap.UnreadSizes, Err: tt.factsErr})
+		}
 		if tt.isRehearsed {
 			result.Rehearsal.Steps = make([]rehearse.Step, 1)
 		}

@@ -1,13 +1,13 @@
 package review
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/review/access"
 	"github.com/dbbot/dbbot/ops/migrations/review/compare"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/harm"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/breaking"
@@ -18,11 +18,11 @@ import (
 	"github.com/dbbot/dbbot/ops/pg/sqltree"
 )
 
-// Result says what the files will do. Decisions and cards read Harms and Unchecked, and the full plan also shows the
+// Result says what the files will do. Decisions and cards read Harms and Gaps, and the full plan also shows the
 // Evidence. The zero value means that nothing was checked.
 type Result struct {
-	Harms     harm.List
-	Unchecked Unchecked
+	Harms harm.List
+	Gaps  gap.List // includes those of the rehearsal
 	Evidence
 }
 
@@ -30,7 +30,7 @@ type Result struct {
 type Evidence struct {
 	Findings    []lint.Finding         // in the order of the files, with notes and those that a comment allows
 	TracedSteps []lint.ParsedStep      // with the locks that the rehearsal observed
-	Rehearsal   rehearse.Trace         // zero if none was begun; otherwise it says itself what it has not tried
+	Rehearsal   rehearse.Observation   // zero if none was begun
 	Facts       schema.Facts           // of the real database
 	WorkByStep  [][]lint.StatementWork // the work of each statement, after the statements before it
 
@@ -41,22 +41,14 @@ type Evidence struct {
 	isNewDatabase bool
 }
 
-// Unchecked says why evidence is missing.
-type Unchecked struct {
-	DistrustReason    string // why no database got the SQL
-	NoRehearsalReason string // why no rehearsal was begun
-	IncompleteReason  string // what a rehearsal has not tried, although the files affect it
-	FactsErr          error  // why the sizes and the use of the tables are unknown
-}
-
 // Verdict returns the level of the worst harm. It is not OK if expected evidence is missing.
 func (r Result) Verdict() ops.Severity {
 	worst := max(ops.OK, r.Harms.WorstLevel())
-	if r.Unchecked.FactsErr != nil {
+	if r.Gaps.Has(gap.Facts) {
 		return max(worst, ops.Warning)
 	}
 
-	isIncomplete := len(r.TracedSteps) == 0 || r.Unchecked.IncompleteReason != ""
+	isIncomplete := len(r.TracedSteps) == 0 || r.Gaps.FindMain() != nil
 	for step := range r.TracedSteps {
 		_, isUnchecked := r.FindUncheckedStatement(step)
 		isIncomplete = isIncomplete || isUnchecked
@@ -110,8 +102,8 @@ func (r Result) findBreakingChanges() []breaking.Change {
 // HasPassedRehearsal reports whether all statements of all files succeeded in a rehearsal.
 func (r Result) HasPassedRehearsal() bool {
 	trace := r.Rehearsal
-	wasFileSkipped := slices.ContainsFunc(trace.Steps, func(s rehearse.Step) bool { return s.RefusalReason != "" })
-	isIncomplete := trace.StopReason != "" || len(trace.Steps) < max(1, len(r.TracedSteps))
+	wasFileSkipped := slices.ContainsFunc(trace.Steps, rehearse.Step.WasSkipped)
+	isIncomplete := trace.Gaps.Has(gap.Stopped) || len(trace.Steps) < max(1, len(r.TracedSteps))
 	return trace.Failure == nil && !isIncomplete && !wasFileSkipped
 }
 
@@ -155,7 +147,7 @@ func (r Result) MayDestroyInformation() bool {
 
 // FindUncheckedStatement returns the first cast or write of a step that was neither counted nor tried on rows.
 func (r Result) FindUncheckedStatement(step int) (_ script.Statement, found bool) {
-	hasPassedOnRows := r.Rehearsal.HasRows && r.HasPassedRehearsal()
+	hasPassedOnRows := r.Rehearsal.Copy.HasRows() && r.HasPassedRehearsal()
 	if hasPassedOnRows || step >= len(r.WorkByStep) {
 		return script.Statement{}, false
 	}
@@ -190,45 +182,43 @@ func (r Result) listUncheckedPrismaWarnings(step int) []string {
 	runsUnknownCode := func(s lint.ParsedStep) bool {
 		return slices.ContainsFunc(s.Script.Statements, schema.RunsUnknownCode)
 	}
-	isUncounted := r.Unchecked.FactsErr != nil || r.Unchecked.DistrustReason != "" ||
+	isUncounted := r.Gaps.Has(gap.Facts, gap.Untrusted) ||
 		slices.ContainsFunc(r.TracedSteps[:step+1], runsUnknownCode)
 
 	return ops.Filter(r.TracedSteps[step].Script.PrismaWarnings, func(warning string) bool {
 		isPart := func(part string) bool { return strings.Contains(warning, part) }
 		if slices.ContainsFunc(prismaRowWarnings, isPart) {
-			return isUncounted && !r.Rehearsal.HasPassedOnLiveRows
+			return isUncounted && !r.Rehearsal.HasPassedOnLiveRows()
 		}
 		return !r.HasPassedRehearsal() && (isUncounted || !slices.ContainsFunc(prismaDropWarnings, isPart))
 	})
 }
 
-// explainIncompleteRehearsal says what the rehearsal has not tried although the migrations affect it, or returns "".
-func (r Result) explainIncompleteRehearsal() string {
-	trace := r.Rehearsal
-	reason := cmp.Or(r.Unchecked.DistrustReason, trace.StopReason, trace.UncomparedReason)
-	changesPolicy := func(f lint.Finding) bool { return f.Effect == access.ChangedPolicy }
-	skipped := slices.IndexFunc(trace.Steps, func(s rehearse.Step) bool { return s.RefusalReason != "" })
-	switch {
-	case trace.RefusalReason != "":
-		return trace.RefusalReason
-	case reason == "" && skipped >= 0 && skipped < len(r.TracedSteps):
-		name := ops.PrintableName(r.TracedSteps[skipped].Step.Migration.Name)
-		return name + " was not rehearsed. " + trace.Steps[skipped].RefusalReason
-	case reason == "" && trace.HasPassedOnLiveRows && trace.Effects == nil:
-		return "dbbot could not compare the values before and after the files."
-	case trace.Comparison == nil:
-		return reason
-	case slices.ContainsFunc(r.Findings, changesPolicy) && len(trace.Comparison.UntriedRoles) > 0:
-		return "dbbot could not try the policies as " + compare.FormatRoles(trace.Comparison.UntriedRoles) + "."
-	case len(trace.Comparison.MissingObjects) > 0:
-		missing := trace.Comparison.MissingObjects[0]
-		if others := len(trace.Comparison.MissingObjects) - 1; others > 0 {
-			missing += " and " + ops.FormatCount(others, "other object")
+// listAffectedGaps returns what the rehearsal has not tried although the migrations affect it.
+func (r Result) listAffectedGaps() (gaps gap.List) {
+	for i, step := range r.Rehearsal.Steps {
+		if step.WasSkipped() && i < len(r.TracedSteps) {
+			name := r.TracedSteps[i].Step.Migration.Name
+			gaps.Add(gap.File, &gap.Gap{Kind: gap.FileSkipped, File: name, Next: step.Gap})
 		}
-		return "The copy lacks " + missing + ", so dbbot could not try all code that this change affects."
-	case len(trace.Comparison.UntriedCode) > 0 && !r.HasFailedInUse():
-		return "dbbot could not try " + ops.JoinNames(trace.Comparison.UntriedCode, len(trace.Comparison.UntriedCode)) +
-			". The code is too slow, writes too much, or cannot be read."
 	}
-	return reason
+	if r.Rehearsal.HasPassedOnLiveRows() && r.Rehearsal.Effects == nil {
+		gaps.Add(gap.Affected, gap.New(gap.UncomparedValues))
+	}
+
+	report := r.Rehearsal.Comparison
+	if report == nil {
+		return gaps
+	}
+	changesPolicy := func(f lint.Finding) bool { return f.Effect == access.ChangedPolicy }
+	if slices.ContainsFunc(r.Findings, changesPolicy) && len(report.UntriedRoles) > 0 {
+		gaps.Add(gap.Affected, gap.New(gap.UntriedPolicies, compare.FormatRoles(report.UntriedRoles)))
+	}
+	if len(report.MissingObjects) > 0 {
+		gaps.Add(gap.Affected, gap.New(gap.MissingCode, report.MissingObjects...))
+	}
+	if len(report.UntriedCode) > 0 && !r.HasFailedInUse() {
+		gaps.Add(gap.Affected, gap.New(gap.UntriedCode, report.UntriedCode...))
+	}
+	return gaps
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
@@ -33,7 +34,7 @@ import (
 // Database is a session in the real database.
 type Database interface {
 	// Rehearse runs the steps in a copy of the schema, and returns when they have ended. A rehearsal must be configured.
-	Rehearse(ctx context.Context, steps []lint.ParsedStep, origin Origin) rehearse.Trace
+	Rehearse(ctx context.Context, steps []lint.ParsedStep, origin Origin) rehearse.Observation
 	// ReadFacts reads the size and the use of the relations with these names, in any schema. It also estimates how many rows the
 	// steps would write.
 	ReadFacts(ctx context.Context, names []string, steps []lint.ParsedStep) (schema.Facts, error)
@@ -66,10 +67,10 @@ type Request struct {
 	// ReadStatementReadings returns the oldest reading first, and is called only if a statement fails. It may be nil.
 	ReadStatementReadings func() []trend.StatementReading
 
-	IsNewDatabase  bool   // it has neither migrations nor tables
-	CanRehearse    bool   // a rehearsal is configured
-	IsReaderOnly   bool   // the asker may not request these steps
-	DistrustReason string // a sentence, unless the files come from somebody who can push
+	IsNewDatabase bool     // it has neither migrations nor tables
+	CanRehearse   bool     // a rehearsal is configured
+	IsReaderOnly  bool     // the asker may not request these steps
+	Distrust      *gap.Gap // nil if the files come from somebody who can push
 }
 
 // Run reviews the files. It returns an error only if the database does not answer, or would refuse every migration.
@@ -82,13 +83,13 @@ func Run(ctx context.Context, request Request) (Result, error) {
 	r.maskOldRules()
 	r.BreakingChanges = r.findBreakingChanges()
 	r.Harms = r.listHarms()
-	r.Unchecked.IncompleteReason = r.explainIncompleteRehearsal()
+	r.Gaps = slices.Concat(r.Gaps, r.Rehearsal.Gaps, r.listAffectedGaps())
 	return r, nil
 }
 
 func collectEvidence(ctx context.Context, request Request) (Result, error) {
 	r := Result{Evidence: Evidence{TracedSteps: ToParsedSteps(request.Steps), isNewDatabase: request.IsNewDatabase}}
-	r.Unchecked.DistrustReason = request.DistrustReason
+	r.Gaps.Add(gap.Untrusted, request.Distrust)
 	if request.Database == nil {
 		r.Facts = schema.FolderFacts(request.Tool.Definition().ImpliesSupabase)
 		r.Facts.Tool = request.Tool
@@ -104,23 +105,25 @@ func collectEvidence(ctx context.Context, request Request) (Result, error) {
 	r.TracedSteps = slices.Concat(waiting, r.TracedSteps)
 
 	if request.CanRehearse {
-		r.Unchecked.NoRehearsalReason = request.findReasonAgainstRehearsal()
+		r.Gaps.Add(gap.Skipped, request.findReasonAgainstRehearsal())
 	}
-	if request.CanRehearse && r.Unchecked.NoRehearsalReason == "" {
+	if request.CanRehearse && !r.Gaps.Has(gap.Skipped) {
 		r.Rehearsal = request.Database.Rehearse(ctx, r.TracedSteps, request.Origin)
 		r.Rehearsal.AddToSteps(r.TracedSteps)
-		r.Unchecked.NoRehearsalReason = r.Rehearsal.SkipReason
 	}
 
 	trustedSteps := r.TracedSteps
-	if request.DistrustReason != "" {
+	if request.Distrust != nil {
 		trustedSteps = nil
 	}
 	facts, err := request.Database.ReadFacts(ctx, r.listUsedRelations(), trustedSteps)
 	if errors.Is(err, ops.ErrUnavailable) || errors.Is(err, apply.ErrDenied) {
 		return Result{}, err
 	}
-	r.Facts, r.Unchecked.FactsErr = facts, err
+	r.Facts = facts
+	if err != nil {
+		r.Gaps.Add(gap.Facts, &gap.Gap{Kind: gap.UnreadSizes, Err: err})
+	}
 
 	r.LiveCode = request.readLiveCode()
 	r.classifyFailures(request.ReadStatementReadings)
@@ -128,7 +131,7 @@ func collectEvidence(ctx context.Context, request Request) (Result, error) {
 	r.Rehearsal.DropSlowSavings(r.TracedSteps[len(waiting):], r.WorkByStep)
 	r.TracedSteps = r.TracedSteps[len(waiting):]
 	r.Rehearsal.RemoveWaitingSteps(waiting)
-	if r.Rehearsal.HasPassedOnLiveRows { // so it does not matter that the linter could not count some rows
+	if r.Rehearsal.HasPassedOnLiveRows() { // so it does not matter that the linter could not count some rows
 		r.Findings = slices.DeleteFunc(r.Findings, func(f lint.Finding) bool { return f.Rule == "rows-in-the-way" && f.Level != lint.Severe })
 	}
 	return r, nil
@@ -146,16 +149,16 @@ func (r Request) readLiveCode() LiveCode {
 	return r.ReadLiveCode()
 }
 
-func (r Request) findReasonAgainstRehearsal() string {
+func (r Request) findReasonAgainstRehearsal() *gap.Gap {
 	switch {
-	case r.DistrustReason != "":
-		return r.DistrustReason
+	case r.Distrust != nil:
+		return r.Distrust
 	case slices.Concat(r.WaitingSteps, r.Steps)[0].Step.Resume: // the schema that the scratch database copies already has the first statements
-		return "The run continues in the middle of a file."
+		return gap.New(gap.ResumedFile)
 	case r.IsReaderOnly:
-		return "dbbot only rehearses for people who may request the migration."
+		return gap.New(gap.ReaderOnly)
 	}
-	return ""
+	return nil
 }
 
 // listUsedRelations returns those that the files name, and those that the rehearsal locked. The result is never nil,

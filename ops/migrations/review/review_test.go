@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/review/compare"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
@@ -22,9 +23,9 @@ type fakeDatabase struct {
 	callsWithSQL []string
 }
 
-func (f *fakeDatabase) Rehearse(_ context.Context, steps []lint.ParsedStep, _ Origin) rehearse.Trace {
+func (f *fakeDatabase) Rehearse(_ context.Context, steps []lint.ParsedStep, _ Origin) rehearse.Observation {
 	f.callsWithSQL = append(f.callsWithSQL, "Rehearse")
-	return rehearse.Trace{Steps: make([]rehearse.Step, len(steps)), Comparison: f.report}
+	return rehearse.Observation{Steps: make([]rehearse.Step, len(steps)), Comparison: f.report}
 }
 
 func (f *fakeDatabase) ReadFacts(_ context.Context, _ []string, steps []lint.ParsedStep) (schema.Facts, error) {
@@ -54,7 +55,7 @@ func TestSQLReachesDatabaseOnlyAsFarAsRequestAllows(t *testing.T) {
 		"not configured": {Request{Steps: steps}, []string{"ReadFacts"}, false},
 		"reader":         {Request{Steps: steps, CanRehearse: true, IsReaderOnly: true}, []string{"ReadFacts"}, true},
 		"resumed":        {Request{Steps: dropOrders(true), CanRehearse: true}, []string{"ReadFacts"}, true},
-		"fork":           {Request{Steps: steps, CanRehearse: true, DistrustReason: "It is a fork."}, nil, true},
+		"fork":           {Request{Steps: steps, CanRehearse: true, Distrust: gap.New(gap.FromFork)}, nil, true},
 	} {
 		database := &fakeDatabase{}
 		tt.request.Database = database
@@ -62,8 +63,8 @@ func TestSQLReachesDatabaseOnlyAsFarAsRequestAllows(t *testing.T) {
 		if err != nil || !slices.Equal(database.callsWithSQL, tt.wantCalls) || !got.Harms.NeedsBackup() {
 			t.Errorf("%s: calls = %q, findings = %+v, %v, want %q and lost data", name, database.callsWithSQL, got.Findings, err, tt.wantCalls)
 		}
-		if (got.Unchecked.NoRehearsalReason != "") != tt.wantReason || got.HasPassedRehearsal() != (name == "rehearsed") {
-			t.Errorf("%s: unchecked = %+v, rehearsal = %+v", name, got.Unchecked, got.Rehearsal)
+		if got.Gaps.Has(gap.Skipped) != tt.wantReason || got.HasPassedRehearsal() != (name == "rehearsed") {
+			t.Errorf("%s: gaps = %+v, rehearsal = %+v", name, got.Gaps, got.Rehearsal)
 		}
 	}
 }
@@ -71,8 +72,8 @@ func TestSQLReachesDatabaseOnlyAsFarAsRequestAllows(t *testing.T) {
 func TestOnlySilentOrRefusingDatabaseEndsReview(t *testing.T) {
 	for factsErr, endsReview := range map[error]bool{ops.ErrUnavailable: true, apply.ErrDenied: true, errors.New("no privilege"): false} {
 		got, err := Run(t.Context(), Request{Steps: dropOrders(false), Database: &fakeDatabase{factsErr: factsErr}})
-		if errors.Is(err, factsErr) != endsReview || errors.Is(got.Unchecked.FactsErr, factsErr) == endsReview {
-			t.Errorf("%v: error = %v, unchecked = %+v, want the end of the review: %t", factsErr, err, got.Unchecked, endsReview)
+		if errors.Is(err, factsErr) != endsReview || errors.Is(got.Gaps.FindError(gap.Facts), factsErr) == endsReview {
+			t.Errorf("%v: error = %v, gaps = %+v, want the end of the review: %t", factsErr, err, got.Gaps, endsReview)
 		}
 	}
 }

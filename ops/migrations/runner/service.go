@@ -214,7 +214,9 @@ func (s Service) ChooseRehearsalServer(ctx context.Context, database string) (sc
 }
 
 // RehearseOnRows returns when the rehearsal has ended, which can take minutes. current is the present state of the database's migrations.
-func (s Service) RehearseOnRows(ctx context.Context, database string, current planner.Status, steps []lint.ParsedStep) rehearse.Trace {
+func (s Service) RehearseOnRows(
+	ctx context.Context, database string, current planner.Status, steps []lint.ParsedStep,
+) rehearse.Observation {
 	return s.rehearser.RehearseOnRows(ctx, *s.databases[database].Rehearsal, current, steps)
 }
 

@@ -3,10 +3,10 @@ package runner
 import (
 	"context"
 
-	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/review"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrations/review/livefacts"
@@ -122,10 +122,10 @@ func (s *session) ReadFacts(ctx context.Context, names []string, steps []lint.Pa
 	return facts, err
 }
 
-func (s *session) Rehearse(ctx context.Context, steps []lint.ParsedStep, origin review.Origin) rehearse.Trace {
+func (s *session) Rehearse(ctx context.Context, steps []lint.ParsedStep, origin review.Origin) rehearse.Observation {
 	err := s.use(ctx, func(*apply.Conn) error { return s.facts.BeginUseSample(ctx) }) // it goes on during the rehearsal
 	if s.conn == nil || s.conn.IsClosed() {
-		return rehearse.Trace{RefusalReason: ops.ErrorMessageWithHint(err, "The database did not answer.")}
+		return rehearse.Observation{Gaps: gap.List{{Part: gap.Refused, Kind: gap.NoAnswer, Err: err}}}
 	}
 
 	options := *s.service.databases[s.database].Rehearsal
@@ -137,8 +137,8 @@ func (s *session) Rehearse(ctx context.Context, steps []lint.ParsedStep, origin 
 	protectsLiveServer := origin == review.Unmerged && s.service.rehearser.Machine != nil
 	options.AvoidsLiveServer = options.AvoidsLiveServer || protectsLiveServer
 	trace := s.service.rehearser.Rehearse(ctx, options, s.conn, steps)
-	if protectsLiveServer && trace.SkipReason != "" {
-		trace.SkipReason += " dbbot does not try unmerged files on the live server."
+	if skipped := trace.Gaps.Find(gap.Skipped); protectsLiveServer && skipped != nil {
+		skipped.Next = gap.New(gap.Unmerged)
 	}
 	return trace
 }

@@ -43,7 +43,7 @@ func isComplete(result review.Result) bool {
 	if slices.ContainsFunc(result.Findings, isDoubt) {
 		return false
 	}
-	return isCompared && result.Unchecked.IncompleteReason == "" && !result.TracedSteps[0].Step.Resume
+	return isCompared && result.Gaps.FindMain() == nil && !result.TracedSteps[0].Step.Resume
 }
 
 // groupHarmsByFile returns the harms to older or all code at any level, those with the clearest sentences first.

@@ -84,7 +84,7 @@ func (r *rehearsalRun) runEarlierSteps(ctx context.Context, steps []lint.ParsedS
 		return err
 	}
 
-	var trace Trace
+	var trace Observation
 	runner, err := r.newFileRunner(ctx, &trace)
 	if err != nil {
 		return err

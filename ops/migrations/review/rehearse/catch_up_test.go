@@ -41,14 +41,14 @@ func TestRehearsalOnABackupRunsAnOlderFileThatWasMergedLater(t *testing.T) {
 		Rows:             rows,
 		Tool:             planner.Dbmate,
 	}
-	rehearse := func(sql string, applied ...planner.HistoryRow) Trace {
+	rehearse := func(sql string, applied ...planner.HistoryRow) Observation {
 		current := set.CompareWith(planner.History{Tool: planner.Dbmate, Rows: applied})
 		return newTestRehearser(t).RehearseOnRows(t.Context(), options, current, parseSteps(sql))
 	}
 
 	both := []planner.HistoryRow{{Version: "1"}, {Version: "2"}}
 	got := rehearse("UPDATE orders SET late = 1", both...)
-	if got.Failure != nil || !got.HasRows {
+	if got.Failure != nil || !got.Copy.HasRows() {
 		t.Errorf("got %+v %+v, want a run on rows with the later column", got, got.Failure)
 	}
 
@@ -65,7 +65,7 @@ func TestRehearsalOnABackupRunsAnOlderFileThatWasMergedLater(t *testing.T) {
 		}
 	}
 
-	if got := rehearse("SELECT 1", both[0]); !strings.Contains(got.RefusalReason, "2_x was undone since the backup") {
-		t.Errorf("got the refusal %q, want one about the undone file", got.RefusalReason)
+	if got := rehearse("SELECT 1", both[0]); !strings.Contains(got.refusalText(), "2_x was undone since the backup") {
+		t.Errorf("got the refusal %q, want one about the undone file", got.refusalText())
 	}
 }

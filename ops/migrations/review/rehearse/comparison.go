@@ -13,6 +13,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/review/compare"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrations/review/probe"
@@ -22,9 +23,6 @@ import (
 
 // snapshotTimeout limits each of the two examinations of the scratch database.
 const snapshotTimeout = probe.Timeout + 30*time.Second
-
-// comparedCode tells people what is untried without the comparison.
-const comparedCode = "the application's statements and functions"
 
 // readWorkload reads the application's statements. The role of the migrations usually sees only its own ones, so the
 // role that monitors the database is asked too.
@@ -78,7 +76,8 @@ func (r *rehearsalRun) beginComparison(ctx context.Context, scratch *scratchData
 	application := compare.Application{
 		Options: probe.Options{
 			OwnerRole: r.real.role, SearchPath: r.real.currentSchemas, ExemptRoles: r.real.exemptRoles,
-			ProviderSchemas: r.real.providerSchemas, HasRealRows: r.trace.HasRows,
+			ProviderSchemas: r.real.providerSchemas,
+			HasRealRows:     r.trace.Copy.HasRows(),
 		},
 		NamedTables: lint.MentionedRelations(r.judgedSteps()), Migration: listStatements(r.judgedSteps()), Copy: r,
 
@@ -102,17 +101,17 @@ func (r *rehearsalRun) beginComparison(ctx context.Context, scratch *scratchData
 				return err
 			})
 		}
-		if limit, isReached := errors.AsType[*sizeLimitError](context.Cause(ctx)); isReached {
-			r.trace.UncomparedReason = r.explainSizeLimit(limit, comparedCode)
+		if limit, isReached := errors.AsType[*gap.Gap](context.Cause(ctx)); isReached {
+			r.trace.Gaps.Set(gap.Comparison, limit)
 			return
 		}
 		if errors.Is(err, context.DeadlineExceeded) {
-			r.trace.UncomparedReason = "The rehearsal took too long, so dbbot did not try " + comparedCode + "."
+			r.trace.Gaps.Set(gap.Comparison, gap.New(gap.SlowComparison))
 			return
 		}
 		if err != nil {
 			r.rehearser.log.Warn("rehearsal: no comparison", "database", r.options.Alias, "cause", ops.Redact(errorWithCause(err)))
-			r.trace.UncomparedReason = "dbbot could not compare the schemas. See its log."
+			r.trace.Gaps.Set(gap.Comparison, gap.New(gap.UncomparedSchemas))
 			return
 		}
 
@@ -121,7 +120,7 @@ func (r *rehearsalRun) beginComparison(ctx context.Context, scratch *scratchData
 			report.Before, report.After = schema.Facts{}, schema.Facts{}
 		}
 		r.removeStandIns(&report)
-		report.UnnamedDrops = listUnnamedDrops(r.trace.Changes, r.judgedSteps())
+		report.UnnamedDrops = listUnnamedDrops(r.trace.Schema.Changes, r.judgedSteps())
 		r.trace.Comparison = &report
 	}
 }

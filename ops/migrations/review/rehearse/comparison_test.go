@@ -45,7 +45,7 @@ func TestRehearsalComparesCopyWithRealPrivilegesAndStatements(t *testing.T) {
 	if f := got.Comparison.AccessFailures[0]; f.Roles[0] != "web" || !strings.Contains(f.Error.Message, "my_team") {
 		t.Errorf("got %+v, want that web may not call my_team", f)
 	}
-	if !got.IsOnRealServer || !got.HadRealRights {
+	if got.Copy.Place != LiveServer || !got.Copy.HadRealRights {
 		t.Errorf("got %+v, want a copy on the real server, with the real rights", got)
 	}
 
@@ -110,7 +110,8 @@ func TestRehearsalOnRowsGivesNoResultThatDependsOnUncopiedTables(t *testing.T) {
 		"GRANT SELECT ON notes TO web": "",
 	} {
 		got := newTestRehearser(t).RehearseOnRows(t.Context(), options, planner.Status{Tool: planner.GolangMigrate}, parseSteps(sql))
-		if got.Failure != nil || got.RefusalReason != "" || !strings.HasPrefix(got.StopReason, want) || (got.StopReason == "") != (want == "") {
+		if got.Failure != nil || got.refusalText() != "" || !strings.HasPrefix(got.stopText(), want) ||
+			(got.stopText() == "") != (want == "") {
 			t.Errorf("%s: got %+v %+v, want no failure and the reason %q", sql, got, got.Failure, want)
 		}
 	}

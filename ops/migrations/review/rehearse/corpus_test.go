@@ -41,7 +41,7 @@ func TestTracedLocksMatchPredictedLocks(t *testing.T) {
 			if err := p.resetLocksAndScanCounts(t.Context(), "BEGIN"); err != nil {
 				t.Fatal(err)
 			}
-			var trace Trace
+			var trace Observation
 			trace.Steps = []Step{{}}
 			p.trace = &trace
 			if err := p.runTraced(t.Context(), s); err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgerrcode"
 
 	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/livefacts"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
@@ -26,7 +27,7 @@ func TestConcurrentCallersShareOneRehearsalAndItsResultIsCached(t *testing.T) {
 	}
 	// Locks are separate for each database, so the files poll for one that they can see.
 	files := parseSteps("ALTER TABLE orders ADD a int", "DO $$ BEGIN WHILE EXISTS (SELECT FROM pg_locks WHERE locktype = 'advisory' AND objid = 77) LOOP PERFORM pg_sleep(0.01); END LOOP; END $$; ALTER TABLE orders ADD b int")
-	done := make(chan Trace, 2)
+	done := make(chan Observation, 2)
 	for _, live := range []*apply.Conn{openLive(t, o), openLive(t, o)} {
 		go func() { done <- r.Rehearse(t.Context(), o, live, files) }()
 	}
@@ -35,7 +36,7 @@ func TestConcurrentCallersShareOneRehearsalAndItsResultIsCached(t *testing.T) {
 	// A further caller whose time ends leaves the others alone.
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
-	if late := r.Rehearse(ctx, o, openLive(t, o), files); !strings.HasPrefix(late.StopReason, "It took longer than ") {
+	if late := r.Rehearse(ctx, o, openLive(t, o), files); !strings.HasPrefix(late.stopText(), "It took longer than ") {
 		t.Errorf("got %+v, want a stop because of the time", late)
 	}
 	if len(listScratchDatabases(t, url)) != 1 {
@@ -45,7 +46,7 @@ func TestConcurrentCallersShareOneRehearsalAndItsResultIsCached(t *testing.T) {
 		t.Fatal(err)
 	}
 	whole, shared := <-done, <-done
-	if whole.StopReason != "" || len(formatTracedLocks(whole)) != 3 || whole.Took == 0 || shared.Took != whole.Took {
+	if whole.stopText() != "" || len(formatTracedLocks(whole)) != 3 || whole.Took == 0 || shared.Took != whole.Took {
 		t.Errorf("got %+v and %+v, want one finished rehearsal with three statements", whole, shared)
 	}
 	r.running.Wait()
@@ -82,7 +83,7 @@ func TestRehearsalEndsBeforeDeadlineOfItsCaller(t *testing.T) {
 
 	got := r.Rehearse(ctx, o, live, parseSteps("SELECT pg_sleep(600)"))
 	const want = "It took longer than 9 seconds, so dbbot did not try the "
-	if !strings.HasPrefix(got.StopReason, want) || got.Failure != nil || got.WasInterrupted {
+	if !strings.HasPrefix(got.stopText(), want) || got.Failure != nil || got.Gaps.HasKind(gap.Closing) {
 		t.Errorf("got %+v, want a stop because of the time", got)
 	}
 	if _, err := livefacts.NewReader(live).ReadFacts(t.Context(), []string{"orders"}); err != nil {
@@ -93,18 +94,18 @@ func TestRehearsalEndsBeforeDeadlineOfItsCaller(t *testing.T) {
 func TestCloseStopsRehearsalsAndDropsScratchDatabases(t *testing.T) {
 	url := newShopDatabase(t)
 	o, r := sameServerOptions(t, url), New(discardLogger())
-	done := make(chan Trace, 1)
+	done := make(chan Observation, 1)
 	live := openLive(t, o)
 	go func() { done <- r.Rehearse(t.Context(), o, live, parseSteps("SELECT pg_sleep(600)")) }()
 	waitForScratchStatement(t, url, "%pg_sleep(600)")
 	r.Close()
-	if got := <-done; got.StopReason != "dbbot is stopping." || got.Failure != nil {
+	if got := <-done; got.stopText() != "dbbot is stopping." || got.Failure != nil {
 		t.Errorf("got %+v, want a stop without a failure", got)
 	}
 	if left := listScratchDatabases(t, url); len(left) > 0 {
 		t.Errorf("scratch databases = %q, want none", left)
 	}
-	if got := rehearseSteps(t, r, o, parseSteps("SELECT 1")); got.RefusalReason == "" {
+	if got := rehearseSteps(t, r, o, parseSteps("SELECT 1")); got.refusalText() == "" {
 		t.Errorf("after Close: got %+v, want a refusal", got)
 	}
 }
@@ -114,10 +115,10 @@ func TestStatementTimeoutStopsRehearsalWithoutFailure(t *testing.T) {
 	t.Parallel()
 	url := newShopDatabase(t)
 	got := rehearseFiles(t, sameServerOptions(t, url), "SET LOCAL statement_timeout = '20ms'; SELECT pg_sleep(60)")
-	if got.Failure != nil || got.StopReason != "The rehearsal server stopped it." {
+	if got.Failure != nil || got.stopText() != "The rehearsal server stopped it." {
 		t.Errorf("got %+v, want a stop by the server without a failure", got)
 	}
-	if strings.Contains(strings.Join(got.Missing, ""), "rows") {
-		t.Errorf("missing = %q, want no mention of rows", got.Missing)
+	if strings.Contains(strings.Join(got.listMissing(), ""), "rows") {
+		t.Errorf("missing = %q, want no mention of rows", got.listMissing())
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 )
 
 // definitionKinds are the kinds of Change whose definitions the comparison shows.
@@ -14,7 +15,8 @@ var definitionKinds = []string{"function", "procedure", "policy", "view", "mater
 // into definitions, so the files run again on the real schema alone. That is optional.
 func (r *rehearsalRun) addDefinitionsWithoutRows(ctx context.Context) {
 	isReplacement := func(c Change) bool { return c.Action != Added && slices.Contains(definitionKinds, c.Kind) }
-	if !r.trace.HasRows || r.trace.Comparison == nil || !slices.ContainsFunc(r.trace.Changes, isReplacement) {
+	if !r.trace.Copy.HasRows() || r.trace.Comparison == nil ||
+		!slices.ContainsFunc(r.trace.Schema.Changes, isReplacement) {
 		return
 	}
 
@@ -27,7 +29,7 @@ func (r *rehearsalRun) addDefinitionsWithoutRows(ctx context.Context) {
 	}
 
 	if attempt.trace.Comparison == nil {
-		r.trace.LacksDefinitions = true
+		r.trace.Gaps.Add(gap.Detail, gap.New(gap.UncomparedDefinitions))
 		return
 	}
 	r.trace.Comparison.Definitions = attempt.trace.Comparison.Definitions

@@ -21,9 +21,9 @@ const (
 		END $$`
 )
 
-func expectDefinitionWithoutValue(t *testing.T, trace Trace) {
+func expectDefinitionWithoutValue(t *testing.T, trace Observation) {
 	t.Helper()
-	if !trace.HasRows || trace.Comparison == nil {
+	if !trace.Copy.HasRows() || trace.Comparison == nil {
 		t.Fatalf("got %+v, want a complete rehearsal with rows", trace)
 	}
 

@@ -71,7 +71,7 @@ func TestDumpThatCannotFinishInTimeIsNotAwaited(t *testing.T) {
 	network := clustertest.NewNetwork(t, url, 0)
 	o.URL = ops.Secret(network.URL)
 
-	rehearse := func() Trace {
+	rehearse := func() Observation {
 		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Second)
 		defer cancel()
 		return newTestRehearser(t).Rehearse(ctx, o, openLive(t, o), parseSteps("ALTER TABLE a ADD note text"))
@@ -84,7 +84,7 @@ func TestDumpThatCannotFinishInTimeIsNotAwaited(t *testing.T) {
 	earlierRoundTrips := network.RoundTrips()
 	distant := rehearse()
 	roundTrips := network.RoundTrips() - earlierRoundTrips
-	if !strings.Contains(distant.StopReason, "Install pg_dump 18") || roundTrips > sequences/2 {
+	if !strings.Contains(distant.stopText(), "Install pg_dump 18") || roundTrips > sequences/2 {
 		t.Errorf("got %+v after %d round trips, want an early stop with advice", distant, roundTrips)
 	}
 }

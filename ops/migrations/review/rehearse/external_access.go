@@ -3,7 +3,6 @@ package rehearse
 import (
 	"cmp"
 	_ "embed"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -11,6 +10,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/standin"
 	"github.com/dbbot/dbbot/ops/pg/script"
@@ -63,16 +63,16 @@ const externalBodyPattern = `\m` + externalCallNames +
 // function, which tells it from a table or a column with a similar name.
 const externalPrintedPattern = `\m(?=` + externalCallNames + `)[[:alnum:]_.]+"?[(]`
 
-// externalAccessReason returns a sentence that says why a file is not rehearsed, or "" if it can be.
-func externalAccessReason(p lint.ParsedStep) string {
+// findExternalAccess says why a file is not rehearsed, or returns nil if it can be.
+func findExternalAccess(p lint.ParsedStep) *gap.Gap {
 	if len(p.Script.Statements) == 0 {
 		text := string(p.Step.File().SQL)
 		found := cmp.Or(externalCall.FindString(text), findExternalStatement(text),
 			findRealExtension(sqltree.RemoveComments(text)))
 		if found == "" {
-			return ""
+			return nil
 		}
-		return "dbbot could not analyse the file, which may act outside the database: " + summarizeMatch(found) + "."
+		return gap.New(gap.MayActOutside, summarizeMatch(found))
 	}
 	for _, s := range p.Script.Statements {
 		found := externalCall.FindString(sqltree.RemoveComments(s.Text))
@@ -88,9 +88,9 @@ func externalAccessReason(p lint.ParsedStep) string {
 		default:
 			statement += " with " + summarizeMatch(found)
 		}
-		return fmt.Sprintf("Line %d, %s, acts outside the database.", s.Line, statement)
+		return &gap.Gap{Kind: gap.ActsOutside, Line: s.Line, Objects: []string{statement}}
 	}
-	return ""
+	return nil
 }
 
 // findExternalCode returns the words with which the strings or the body of a statement act outside the database, or "".

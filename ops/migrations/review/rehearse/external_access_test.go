@@ -62,7 +62,7 @@ func TestStatementsActingOutsideDatabaseAreNotRehearsed(t *testing.T) {
 		"COPY t TO STDOUT":                         "",
 		"ALTER TABLE t ADD x int VIRTUAL NONSENSE": "",
 	} {
-		got := externalAccessReason(parseSteps(sql)[0])
+		got := findExternalAccess(parseSteps(sql)[0]).String()
 		if want == "" && got != "" || !strings.Contains(got, want) {
 			t.Errorf("%s: got %q, want %q", sql, got, want)
 		}
@@ -87,7 +87,7 @@ func TestGuardAllowsStandInsAndMessagesButNoRealExtension(t *testing.T) {
 		{"DO LANGUAGE plv8 $$ plv8.execute('CREATE EXTENSION http') $$", "create extension"},
 		{"ALTER TABLE t ADD x int VIRTUAL NONSENSE; CREATE EXTENSION pg_net", "create extension"},
 	} {
-		got := externalAccessReason(parseSteps(c.sql)[0])
+		got := findExternalAccess(parseSteps(c.sql)[0]).String()
 		if c.want == "" && got != "" || !strings.Contains(got, c.want) {
 			t.Errorf("%s: got %q, want %q", c.sql, got, c.want)
 		}

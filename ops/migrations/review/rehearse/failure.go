@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 )
 
@@ -46,32 +47,32 @@ type failureConditions struct {
 // database or another server may have reasons of its own to refuse, so only errors that follow from the schema alone
 // are certain.
 func (f *Failure) judgeCertainty(conditions failureConditions) {
-	f.Doubt = f.reasonRealDatabaseMayAccept(conditions)
-	f.Certain = f.Doubt == ""
+	f.Doubt = f.findDoubt(conditions)
+	f.Certain = f.Doubt == nil
 }
 
-// reasonRealDatabaseMayAccept returns a sentence that says why the real database might accept the statement, or "".
-func (f *Failure) reasonRealDatabaseMayAccept(conditions failureConditions) string {
+// findDoubt says why the real database might accept the statement, or returns nil.
+func (f *Failure) findDoubt(conditions failureConditions) *gap.Gap {
 	mayLackExtension := len(conditions.missing.listUsedExtensions()) > 0 && slices.Contains(extensionErrorCodes, f.Code)
 	exceedsLimitWithoutRows := f.Code == pgerrcode.ProgramLimitExceeded && !conditions.hasRows
 	switch {
 	case !slices.Contains(schemaErrorCodes, f.Code) && !exceedsLimitWithoutRows:
 		if conditions.hasRows {
-			return "The scratch database has other rows than the real one."
+			return gap.New(gap.OtherRows)
 		}
-		return "The scratch database has no rows, and the statement may need some."
+		return gap.New(gap.NoRows)
 	case f.insideFunction:
-		return "The error came from a function or a DO block, which may depend on rows."
+		return gap.New(gap.InsideFunction)
 	case len(conditions.missing.others) > 0, mayLackExtension:
-		return "The scratch database lacks some objects of the real one."
+		return gap.New(gap.FewerObjects)
 	case conditions.earlierFileRefused:
-		return "An earlier file was not rehearsed."
+		return gap.New(gap.EarlierFileSkipped)
 	case !conditions.sameVersion:
-		return "The rehearsal server has another version."
+		return gap.New(gap.OtherVersion)
 	case !conditions.sameSchema:
-		return "The schema of the scratch database differs slightly."
+		return gap.New(gap.OtherSchema)
 	}
-	return ""
+	return nil
 }
 
 // schemaErrorCodes are the SQLSTATEs (PostgreSQL, appendix A) that no row could prevent: errors of syntax, and names

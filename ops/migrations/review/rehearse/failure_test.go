@@ -13,7 +13,7 @@ func TestRehearsalFailureIsCertainOnlyIfCausedBySchema(t *testing.T) {
 	url := clustertest.NewDatabase(t)
 	clustertest.Exec(t, url, strings.Split(shopSQL, "INSERT")[0]+"CREATE VIEW sums AS SELECT customer, total FROM orders; CREATE TYPE mood AS ENUM ('sad')")
 	conn := connectUnprepared(t, url)
-	var trace Trace
+	var trace Observation
 	w, err := newLockTracer(t.Context(), conn, false)
 	if err != nil {
 		t.Fatal(err)
@@ -41,7 +41,7 @@ func TestRehearsalFailureIsCertainOnlyIfCausedBySchema(t *testing.T) {
 		{"SET LOCAL ROLE pg_monitor; ALTER TABLE orders ADD x int", "42501", 1, true, "must be owner of table orders"},
 		{"INSERT INTO customers VALUES (1, NULL)", "23502", 1, false, ""},
 	} {
-		trace = Trace{}
+		trace = Observation{}
 		if err := p.runSteps(t.Context(), parseSteps("SELECT 1", tt.sql)); err != nil {
 			t.Fatalf("%s: %v", tt.sql, err)
 		}
@@ -54,7 +54,8 @@ func TestRehearsalFailureIsCertainOnlyIfCausedBySchema(t *testing.T) {
 			continue
 		}
 		f.judgeCertainty(failureConditions{sameVersion: true, sameSchema: true})
-		if f.Code != tt.code || f.Line != tt.line || f.Certain != tt.certain || f.Certain != (f.Doubt == "") || f.Step != 1 || !strings.Contains(f.Message, tt.wantText) {
+		if f.Code != tt.code || f.Line != tt.line || f.Certain != tt.certain ||
+			f.Certain != (f.Doubt.String() == "") || f.Step != 1 || !strings.Contains(f.Message, tt.wantText) {
 			t.Errorf("%s: got %+v, want %+v", tt.sql, f, tt)
 		}
 		if strings.Contains(f.Message, "Ana") {

@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/standin"
 	"github.com/dbbot/dbbot/ops/pg/connect"
@@ -22,7 +23,7 @@ import (
 
 type fileRunner struct {
 	*lockTracer
-	trace             *Trace
+	trace             *Observation
 	missingExtensions []string // of the real database that could not be created here
 	settings          []string // statements that repeat the connection's settings, which a proxy may have dropped
 	maxTempBytes      int64
@@ -44,8 +45,8 @@ type fileRunner struct {
 	overhead     atomic.Int64 // nanoseconds that a real run would not need
 }
 
-func (r *rehearsalRun) newFileRunner(ctx context.Context, trace *Trace) (*fileRunner, error) {
-	tracer, err := newLockTracer(ctx, r.conn, r.trace.HasRows)
+func (r *rehearsalRun) newFileRunner(ctx context.Context, trace *Observation) (*fileRunner, error) {
+	tracer, err := newLockTracer(ctx, r.conn, r.trace.Copy.HasRows())
 	return &fileRunner{
 		lockTracer:        tracer,
 		trace:             trace,
@@ -86,32 +87,27 @@ func (f *fileRunner) runSteps(ctx context.Context, steps []lint.ParsedStep) erro
 		if err := f.prepareSession(ctx, i, f.buildStandInSQL(s)); err != nil {
 			return err
 		}
-		refusalReason := cmp.Or(externalAccessReason(s), f.missingExtensionReason(s))
-		f.trace.Steps = append(f.trace.Steps, Step{RefusalReason: refusalReason})
-		if refusalReason != "" {
+		refusal := cmp.Or(findExternalAccess(s), f.findNeededExtension(s))
+		f.trace.Steps = append(f.trace.Steps, Step{Gap: refusal.WithPart(gap.File)})
+		if refusal != nil {
 			continue
 		}
 		statementIndex, err := f.runFile(ctx, s)
-		if errors.Is(err, errRealExtension) { // the file may have committed it, so no other file may follow
-			f.currentStep().RefusalReason = "It creates an extension that acts outside the database."
-			return f.exec(ctx, "ROLLBACK")
-		}
-		if errors.Is(err, errChangesShared) {
-			f.currentStep().RefusalReason = "It changes objects that all databases share."
+		if refusal, isRefused := errors.AsType[*gap.Gap](err); isRefused {
+			f.currentStep().Gap = refusal.WithPart(gap.File)
 			err = f.exec(ctx, "ROLLBACK")
-		}
-		if errors.Is(err, errCommitsUnchecked) {
-			f.currentStep().RefusalReason = "It commits by itself, and runs code that may change the server's roles."
-			err = f.exec(ctx, "ROLLBACK")
+			if refusal.Kind == gap.RealExtension { // the file may have committed it, so no other file may follow
+				return err
+			}
 		}
 		if err == nil {
 			continue
 		}
-		if limitErr := checkTempFileLimit(err, f.maxTempBytes); limitErr != nil {
+		if limitErr := checkTempFileLimit(err, f.maxTempBytes, f.isOnRealServer); limitErr != nil {
 			return limitErr
 		}
 		if f.isOnTemporaryServer && pgerrcode.IsInsufficientResources(connect.SQLState(err)) {
-			return &sizeLimitError{reason: "The rehearsal needed more memory or space than a temporary server has"}
+			return gap.New(gap.SmallServer)
 		}
 		if wasInterrupted(ctx, f.conn, err) {
 			return err
@@ -211,10 +207,6 @@ func (f *fileRunner) runInTransaction(ctx context.Context, s lint.ParsedStep) (f
 	return len(s.Script.Statements), f.commitUnlessShared(ctx)
 }
 
-// errChangesShared means that a transaction has changed what all databases of the server share, although that was not
-// visible in the file.
-var errChangesShared = errors.New("the file changes what all databases share")
-
 // changesSharedSQL reports whether the transaction has changed anything shared. After a change of a role, the role
 // catalogue stays locked; changed rows of other catalogues have the transaction's id. It ignores pg_shdepend and its
 // indexes (1214, 1232, 1233), which change with every object that has an owner.
@@ -232,7 +224,7 @@ func (f *fileRunner) commitUnlessShared(ctx context.Context) error {
 	return f.exec(ctx, "COMMIT")
 }
 
-// checkChangesNothingShared returns errChangesShared if the transaction has changed anything outside its database.
+// checkChangesNothingShared returns a gap if the transaction has changed anything outside its database.
 // It first runs the deferred triggers, which would otherwise follow the check. Their errors are those of the commit.
 func (f *fileRunner) checkChangesNothingShared(ctx context.Context) error {
 	var hasRunTriggers, changesShared bool
@@ -253,7 +245,7 @@ func (f *fileRunner) checkChangesNothingShared(ctx context.Context) error {
 		return errors.Join(errLocksUnread, err)
 	}
 	if changesShared {
-		return errChangesShared
+		return gap.New(gap.ChangesShared)
 	}
 	return nil
 }
@@ -306,7 +298,7 @@ func (f *fileRunner) runTraced(ctx context.Context, s script.Statement) error {
 		return err
 	}
 	took := time.Since(startedAt)
-	defer func() { f.overhead.Add(int64(time.Since(startedAt) - took + f.trace.roundTrip)) }()
+	defer func() { f.overhead.Add(int64(time.Since(startedAt) - took + f.trace.Copy.roundTrip)) }()
 	if f.conn.PgConn().TxStatus() != 'T' { // a procedure has ended the transaction
 		f.addStatement(Statement{Took: took})
 		return nil
@@ -373,7 +365,7 @@ func (f *fileRunner) exec(ctx context.Context, sql string) error {
 	startedAt := time.Now()
 	err := f.conn.PgConn().Exec(ctx, sql).Close()
 	if took := time.Since(startedAt); err == nil && f.trace != nil {
-		f.trace.roundTrip = min(cmp.Or(f.trace.roundTrip, took), took)
+		f.trace.Copy.roundTrip = min(cmp.Or(f.trace.Copy.roundTrip, took), took)
 	}
 	return err
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrations/review/standin"
@@ -81,33 +82,33 @@ var undefinedErrorCodes = []string{
 	pgerrcode.InvalidSchemaName,
 }
 
-// findCauseInCopy returns a sentence if the failure probably comes from something that the copy lacks, otherwise "".
-func (f *Failure) findCauseInCopy(conditions failureConditions) string {
+// findCauseInCopy returns nil unless the failure probably comes from something that the copy lacks.
+func (f *Failure) findCauseInCopy(conditions failureConditions) *gap.Gap {
 	isUndefined := slices.Contains(undefinedErrorCodes, f.Code)
 	missingName := slices.IndexFunc(conditions.missing.names, f.mentions)
-	gap, hasGap := f.findGapInWrite(conditions.missing.gaps)
+	lost, hasGap := f.findGapInWrite(conditions.missing.gaps)
 
 	switch {
 	case conditions.isAtOwnMemoryLimit:
-		return "The copy has less maintenance_work_mem than the real database."
+		return gap.New(gap.LessMemory)
 	case f.absentData != "":
-		return "The copy lacks " + f.absentData + ", which the file may need."
+		return gap.New(gap.LacksData, f.absentData)
 	case isUndefined && !f.isOfWrite && standin.DependsOnVersion(f.Message):
-		return "The copy has a stand-in for an extension, whose version may differ."
+		return gap.New(gap.StandInVersion)
 	case hasGap:
-		return "The copy lacks " + gap.Describe() + "."
+		return gap.New(gap.LacksCode, lost.Describe())
 	case len(conditions.missing.neededTables) > 0:
-		return "The copy has no rows, and the file needs those of " + ops.PrintableName(conditions.missing.neededTables[0]) + "."
+		return gap.New(gap.LacksRows, conditions.missing.neededTables[0])
 	case isUndefined && missingName >= 0:
-		return "The copy lacks " + ops.PrintableName(conditions.missing.names[missingName]) + ", which the real database has."
+		return gap.New(gap.LacksName, conditions.missing.names[missingName])
 	case isUndefined && conditions.earlierFileRefused:
-		return "An earlier file was not rehearsed, and may create what this one needs."
+		return gap.New(gap.LacksFile)
 	case f.Code == pgerrcode.InsufficientPrivilege && !conditions.hasRealRights:
-		return "dbbot's role has other rights in the copy than in the real database."
+		return gap.New(gap.OtherRights)
 	case len(conditions.missing.emptyTables) > 0 && canBeCausedByRows(f.Code) && (f.insideFunction || conditions.mayFireTrigger):
-		return "The database is too large to copy all tables, and a trigger or function may need the others."
+		return gap.New(gap.PartialCopy)
 	}
-	return ""
+	return nil
 }
 
 // lastQuotedName matches the table at the end of the detail: Key (role)=(7) is not present in table "roles".
@@ -147,7 +148,7 @@ const filledTablesSQL = `SELECT relname::text FROM pg_class WHERE relname = ANY 
 // findNeededTables records the tables whose rows a failed statement missed in an empty copy.
 func (r *rehearsalRun) findNeededTables(ctx context.Context) {
 	trace := r.trace
-	if trace.Failure == nil || trace.HasRows || len(trace.Failure.neededTables) == 0 {
+	if trace.Failure == nil || trace.Copy.HasRows() || len(trace.Failure.neededTables) == 0 {
 		return
 	}
 
@@ -212,13 +213,13 @@ func mayFireTrigger(steps []lint.ParsedStep, tablesWithTriggers []string) bool {
 	})
 }
 
-// explainUsedEmptyTables returns a sentence if the files succeeded with tables whose rows were not copied, otherwise "".
-func explainUsedEmptyTables(emptyTables, usedRelations []string) string {
+// findUsedEmptyTables returns nil unless the files succeeded with tables whose rows were not copied.
+func findUsedEmptyTables(emptyTables, usedRelations []string) *gap.Gap {
 	used := ops.Filter(emptyTables, func(key string) bool { return slices.Contains(usedRelations, key) })
 	if len(used) == 0 {
-		return ""
+		return nil
 	}
 
 	names := ops.Map(used, func(key string) string { return strings.TrimPrefix(key, "public.") })
-	return "It also uses " + ops.JoinNames(names, len(names)) + ". The database is too large to copy these rows."
+	return gap.New(gap.UsesEmptyTables, names...)
 }

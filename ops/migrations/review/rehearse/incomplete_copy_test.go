@@ -30,8 +30,9 @@ func TestFileThatNeedsExistingRowsIsNotTriedInEmptyCopy(t *testing.T) {
 		"CREATE TABLE t (a int NOT NULL); CREATE TABLE u (a int); INSERT INTO t SELECT max(a) FROM u":                                         "",
 	} {
 		got := rehearseFiles(t, o, sql)
-		if !strings.HasPrefix(got.StopReason, want) || (got.Failure != nil) != (want == "") {
-			t.Errorf("%s: got %q and the failure %+v, want the reason %q, or a failure without one", sql, got.StopReason, got.Failure, want)
+		if !strings.HasPrefix(got.stopText(), want) || (got.Failure != nil) != (want == "") {
+			t.Errorf("%s: got %q and the failure %+v, want the reason %q, or a failure without one",
+				sql, got.stopText(), got.Failure, want)
 		}
 	}
 }

@@ -105,8 +105,8 @@ func TestCleanupKeepsScratchDatabasesOfOthers(t *testing.T) {
 	mine := scratchPrefix + "dead"
 	clustertest.Exec(t, keeper, "CREATE DATABASE dbbot_scratch_restored", "CREATE DATABASE "+mine, "CREATE DATABASE "+scratchPrefix+"theirs")
 	clustertest.Exec(t, keeper, "COMMENT ON DATABASE "+scratchPrefix+"theirs IS 'do not touch'")
-	if got := rehearseFiles(t, o, "SELECT 1"); got.RefusalReason != "" {
-		t.Fatal(got.RefusalReason)
+	if got := rehearseFiles(t, o, "SELECT 1"); got.refusalText() != "" {
+		t.Fatal(got.refusalText())
 	}
 	if left := strings.Join(listScratchDatabases(t, url), " "); left != scratchPrefix+"theirs dbbot_scratch_restored" {
 		t.Errorf("remaining databases = %s, want the two of others", left)

@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/pg/scratchdb"
 	"github.com/dbbot/dbbot/ops/pg/scratchserver"
@@ -36,7 +37,7 @@ func buildLargeTablesKey(o Options, steps []lint.ParsedStep) string {
 }
 
 // rememberLargeTables stores the size of the tables whose rows a rehearsal lacked, or 0 if they would add nothing.
-func (r *Rehearser) rememberLargeTables(o Options, steps []lint.ParsedStep, t Trace) {
+func (r *Rehearser) rememberLargeTables(o Options, steps []lint.ParsedStep, t record) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
@@ -45,7 +46,7 @@ func (r *Rehearser) rememberLargeTables(o Options, steps []lint.ParsedStep, t Tr
 	}
 
 	hasFailed := t.Failure != nil && !t.Failure.DependsOnRows
-	if hasFailed || t.IsSlowOnRows || !t.IsOnTemporaryServer {
+	if hasFailed || t.Gaps.HasKind(gap.LongLocks) || t.Copy.Place != TemporaryServer {
 		t.largeTableBytes = 0
 	}
 	r.largeTableBytesByKey[buildLargeTablesKey(o, steps)] = t.largeTableBytes

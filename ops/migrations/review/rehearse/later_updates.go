@@ -10,6 +10,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/review/compare"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrations/review/probe"
@@ -28,21 +29,22 @@ const (
 	END $$`
 )
 
-func (t *Trace) listTablesWithNewChecks() []string {
-	if t.Comparison == nil {
+func (o *Observation) listTablesWithNewChecks() []string {
+	if o.Comparison == nil {
 		return nil
 	}
-	return t.Comparison.TablesWithNewChecks
+	return o.Comparison.TablesWithNewChecks
 }
 
 // tryLaterUpdates updates the rows of an attempt whose files have succeeded, and undoes that.
 func (r *rehearsalRun) tryLaterUpdates(ctx context.Context, attempt *rehearsalRun) (findings []lint.Finding) {
 	keys := r.trace.listTablesWithNewChecks()
-	hasPassed := attempt.trace.allStepsPassed() && !attempt.trace.IsSlowOnRows
+	hasPassed := attempt.trace.allStepsPassed() && !attempt.trace.Gaps.HasKind(gap.LongLocks)
 	if len(keys) == 0 || !hasPassed || dropExternalObjects(ctx, attempt.conn, &missingObjects{}) != nil {
 		return nil
 	}
 
+	var untried []string
 	for _, key := range keys {
 		schemaName, name := schema.SplitKey(key)
 		settings := connect.TransactionSettingsSQL(map[string]string{
@@ -52,7 +54,7 @@ func (r *rehearsalRun) tryLaterUpdates(ctx context.Context, attempt *rehearsalRu
 		err := connect.ExecScript(ctx, attempt.conn, "ROLLBACK", "BEGIN", settings, updateEveryRowSQL, "ROLLBACK")
 		exceedsTempFiles := connect.SQLState(err) == pgerrcode.ConfigurationLimitExceeded
 		if exceedsTempFiles || err != nil && wasInterrupted(ctx, attempt.conn, err) {
-			attempt.trace.UntriedUpdates = append(attempt.trace.UntriedUpdates, schema.DisplayName(key))
+			untried = append(untried, schema.DisplayName(key))
 			continue
 		}
 
@@ -67,6 +69,7 @@ func (r *rehearsalRun) tryLaterUpdates(ctx context.Context, attempt *rehearsalRu
 			})
 		}
 	}
+	attempt.trace.addDetail(gap.UntriedUpdates, untried...)
 	return findings
 }
 
@@ -76,7 +79,7 @@ func (r *rehearsalRun) isCausedByFiles(e *pgconn.PgError, table string) bool {
 	function := probe.FindFunctionName(e.Where)
 	switch e.Code {
 	case pgerrcode.CheckViolation:
-		return e.TableName == table && containsName(fmt.Sprint(r.trace.Changes), e.ConstraintName)
+		return e.TableName == table && containsName(fmt.Sprint(r.trace.Schema.Changes), e.ConstraintName)
 	case pgerrcode.DivisionByZero, pgerrcode.NullValueNotAllowedDataException:
 		return false
 	}

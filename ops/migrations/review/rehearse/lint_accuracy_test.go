@@ -124,8 +124,8 @@ func measureAccuracy(t *testing.T, h sampleHistory, rehearse bool) (sum accuracy
 		var rehearsedFailure *Failure
 		if rehearse {
 			trace := rehearseSteps(t, rehearser, sameServerOptions(t, url), step)
-			if trace.RefusalReason != "" || trace.StopReason != "" {
-				t.Errorf("%s: got %s%s, want a complete rehearsal", name, trace.RefusalReason, trace.StopReason)
+			if trace.refusalText() != "" || trace.stopText() != "" {
+				t.Errorf("%s: got %s%s, want a complete rehearsal", name, trace.refusalText(), trace.stopText())
 			}
 			trace.AddToSteps(step)
 			rehearsedFailure = trace.Failure
@@ -140,7 +140,7 @@ func measureAccuracy(t *testing.T, h sampleHistory, rehearse bool) (sum accuracy
 		if err != nil {
 			t.Fatal(err)
 		}
-		var actual Trace
+		var actual Observation
 		p := &fileRunner{lockTracer: w, trace: &actual}
 		if err := p.runSteps(t.Context(), step); err != nil {
 			t.Fatalf("%s: %v", name, err)
@@ -155,7 +155,7 @@ func measureAccuracy(t *testing.T, h sampleHistory, rehearse bool) (sum accuracy
 			misses = append(misses, "it fails, and the rehearsal went through: "+f.Message)
 		}
 		if rehearsedFailure != nil && !rehearsedFailure.Certain {
-			t.Logf("%s: %s", name, rehearsedFailure.Doubt)
+			t.Logf("%s: %s", name, rehearsedFailure.Doubt.String())
 		}
 		if actual.Failure == nil && h.role != "" {
 			about := func(rule string, is bool) {
@@ -280,7 +280,9 @@ func isSchemaFailure(f *Failure) bool {
 
 // compareWithTrace lists the warnings that the server did not confirm, and the effects without a warning. Work on tables below
 // 10,000 rows is fast. For larger ones, a note with an estimated time counts as a warning, because only that time decides the level.
-func compareWithTrace(facts schema.Facts, step lint.ParsedStep, found []lint.Finding, work []lint.StatementWork, actual Trace) (alarms, misses []string) {
+func compareWithTrace(
+	facts schema.Facts, step lint.ParsedStep, found []lint.Finding, work []lint.StatementWork, actual Observation,
+) (alarms, misses []string) {
 	findRule := func(rules []string, statement int) string {
 		for _, f := range found {
 			isTimed := f.IsAboutLock && f.Statement >= 0 && work[f.Statement].Duration > 0 && facts.TableWithPartitions(f.Table).Rows >= 10_000

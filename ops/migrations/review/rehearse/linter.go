@@ -13,28 +13,31 @@ import (
 	"github.com/dbbot/dbbot/ops/pg/sqltree"
 )
 
-// AddToSteps gives the linter what the rehearsal has shown about the steps. The zero Trace stands for no rehearsal.
-func (t *Trace) AddToSteps(steps []lint.ParsedStep) {
+// AddToSteps gives the linter what the rehearsal has shown about the steps. The zero value stands for no rehearsal.
+func (o *Observation) AddToSteps(steps []lint.ParsedStep) {
 	for i := range steps {
 		step := &steps[i]
 		step.Traces = make([]*lint.StatementTrace, len(step.Script.Statements))
 		for n := range step.Traces {
-			if s, isTraced := t.StatementAt(i, n); isTraced {
-				s.Trace.Took, s.Trace.HadLiveRows = s.Took-t.roundTrip, t.HasPassedOnLiveRows
+			if s, isTraced := o.StatementAt(i, n); isTraced {
+				s.Trace.Took = s.Took - o.Copy.roundTrip
+				s.Trace.HadLiveRows = o.HasPassedOnLiveRows()
 				step.Traces[n] = &s.Trace
 			}
 		}
 
 		step.Rehearsal = lint.Rehearsal{
-			TriedCount: t.countTriedStatements(i, len(step.Traces)), IsOnRealServer: t.IsOnRealServer, HadRealRights: t.HadRealRights,
+			TriedCount:     o.countTriedStatements(i, len(step.Traces)),
+			IsOnRealServer: o.Copy.Place == LiveServer,
+			HadRealRights:  o.Copy.HadRealRights,
 		}
-		step.Rehearsal.TriedOnLiveRowsCount = t.countStatementsOnLiveRows(i, len(step.Traces))
-		step.Rehearsal.Effects = t.Effects
-		if i < len(t.Reverses.Reverses) && t.Reverses.Reverses[i] != nil {
-			step.Saving = describeSaving(t.Reverses.Reverses[i])
+		step.Rehearsal.TriedOnLiveRowsCount = o.countStatementsOnLiveRows(i, len(step.Traces))
+		step.Rehearsal.Effects = o.Effects
+		if i < len(o.Reverses.Reverses) && o.Reverses.Reverses[i] != nil {
+			step.Saving = describeSaving(o.Reverses.Reverses[i])
 		}
-		if t.Comparison != nil {
-			step.Rehearsal.Comparison = &t.Comparison.Comparison
+		if o.Comparison != nil {
+			step.Rehearsal.Comparison = &o.Comparison.Comparison
 		}
 	}
 }
@@ -55,20 +58,20 @@ func describeSaving(r *reverse.Reverse) lint.Saving {
 }
 
 // DropSlowSavings removes the reverses whose copies would keep others waiting for slow work, as the linter has found.
-func (t *Trace) DropSlowSavings(steps []lint.ParsedStep, workByStep [][]lint.StatementWork) {
+func (o *Observation) DropSlowSavings(steps []lint.ParsedStep, workByStep [][]lint.StatementWork) {
 	for step, work := range workByStep {
 		if slow, isFound := ops.Find(work, func(w lint.StatementWork) bool { return w.OutlastedCopy != "" }); isFound {
 			reason := "To save its values, dbbot would have to block " + schema.DisplayName(slow.OutlastedCopy) +
 				" during slow work. Move that work to a file of its own."
-			t.Reverses = withoutReverse(t.Reverses, steps[step], step, reason)
+			o.Reverses = withoutReverse(o.Reverses, steps[step], step, reason)
 		}
 	}
 }
 
-func (t *Trace) countStatementsOnLiveRows(step, statementCount int) int {
-	failure := t.Failure
+func (o *Observation) countStatementsOnLiveRows(step, statementCount int) int {
+	failure := o.Failure
 	switch {
-	case t.HasPassedOnLiveRows:
+	case o.HasPassedOnLiveRows():
 		return statementCount
 	case failure == nil || !failure.IsOnLiveRows || step > failure.Step:
 		return 0
@@ -78,17 +81,17 @@ func (t *Trace) countStatementsOnLiveRows(step, statementCount int) int {
 	return statementCount
 }
 
-func (t *Trace) countTriedStatements(step, statementCount int) int {
-	hasFailed := t.Failure != nil && t.Failure.Step == step
+func (o *Observation) countTriedStatements(step, statementCount int) int {
+	hasFailed := o.Failure != nil && o.Failure.Step == step
 	switch {
-	case hasFailed && t.Failure.Certain: // further errors of the file would mostly follow from this one
+	case hasFailed && o.Failure.Certain: // further errors of the file would mostly follow from this one
 		return statementCount
-	case step >= len(t.Steps) || t.Steps[step].RefusalReason != "":
+	case step >= len(o.Steps) || o.Steps[step].WasSkipped():
 		return 0
 	case hasFailed:
-		return len(t.Steps[step].Statements) + 1
+		return len(o.Steps[step].Statements) + 1
 	}
-	return len(t.Steps[step].Statements)
+	return len(o.Steps[step].Statements)
 }
 
 // listUnnamedDrops returns the dropped objects and the changed columns that no DROP or ALTER TABLE of the steps names.

@@ -3,19 +3,27 @@ package rehearse
 import (
 	"strings"
 	"testing"
+
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 )
 
 func TestOnlyStatementsThatServerHasSeenCountAsTried(t *testing.T) {
 	for name, tt := range map[string]struct {
-		trace Trace
+		trace Observation
 		want  int
 	}{
-		"no rehearsal":           {Trace{}, 0},
-		"both passed":            {Trace{Steps: []Step{{Statements: make([]Statement, 2)}}}, 2},
-		"the first failed":       {Trace{Steps: []Step{{}}, Failure: &Failure{}}, 1},
-		"it is certain to fail":  {Trace{Steps: []Step{{}}, Failure: &Failure{Certain: true}}, 2},
-		"the second was stopped": {Trace{Steps: []Step{{Statements: make([]Statement, 1)}}, StopReason: "dbbot is stopping."}, 1},
-		"the file was skipped":   {Trace{Steps: []Step{{RefusalReason: "No.", Statements: make([]Statement, 1)}}}, 0},
+		"no rehearsal":          {Observation{}, 0},
+		"both passed":           {Observation{Steps: []Step{{Statements: make([]Statement, 2)}}}, 2},
+		"the first failed":      {Observation{Steps: []Step{{}}, Failure: &Failure{}}, 1},
+		"it is certain to fail": {Observation{Steps: []Step{{}}, Failure: &Failure{Certain: true}}, 2},
+		"the second was stopped": {
+			Observation{Steps: []Step{{Statements: make([]Statement, 1)}}, Gaps: gap.List{{Part: gap.Stopped}}},
+			1,
+		},
+		"the file was skipped": {
+			Observation{Steps: []Step{{Gap: gap.New(gap.ActsOutside), Statements: make([]Statement, 1)}}},
+			0,
+		},
 	} {
 		steps := parseSteps("SELECT 1; SELECT 2")
 		tt.trace.AddToSteps(steps)

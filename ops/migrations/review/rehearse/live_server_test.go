@@ -78,7 +78,7 @@ func TestRehearsalEndsNoLiveSession(t *testing.T) {
 	testkit.FailOnError(t, err)
 
 	got := rehearseFiles(t, d.options, "GRANT SELECT ON ALL TABLES IN SCHEMA public TO PUBLIC")
-	if got.Comparison == nil || len(got.Missing) != 3 {
+	if got.Comparison == nil || len(got.listMissing()) != 3 {
 		t.Errorf("got %+v, want a comparison without the three objects", got)
 	}
 	testkit.FailOnError(t, application.Ping(t.Context()))
@@ -118,8 +118,8 @@ func TestFilesThatCommitLeaveNoRole(t *testing.T) {
 		t.Fatalf("got %+v %+v, want a step for each file and no failure", got.Steps, got.Failure)
 	}
 	for i, step := range got.Steps {
-		if (step.RefusalReason == "") != slices.Contains(harmless, files[i]) {
-			t.Errorf("%s: got the refusal %q", files[i], step.RefusalReason)
+		if (step.Gap.String() == "") != slices.Contains(harmless, files[i]) {
+			t.Errorf("%s: got the refusal %q", files[i], step.Gap.String())
 		}
 	}
 	if clustertest.QueryText(t, d.superuserURL, "SELECT (to_regrole('left_behind') IS NULL)::text") != "true" {
@@ -149,7 +149,7 @@ func TestSizeLimitHoldsInEachPhaseAndSaysWhatIsUntried(t *testing.T) {
 			continue // on a slow disk, the time limit of the call comes first
 		}
 
-		reason := got.RefusalReason + got.StopReason + got.UncomparedReason
+		reason := got.refusalText() + got.stopText() + got.uncomparedText()
 		want := "The rehearsal wrote more than 50 MB, so dbbot did not try " + untried
 		if !strings.HasPrefix(reason, want) || got.Failure != nil {
 			t.Errorf("%s: got %q and %+v, want %q", sql, reason, got.Failure, want)
@@ -158,7 +158,7 @@ func TestSizeLimitHoldsInEachPhaseAndSaysWhatIsUntried(t *testing.T) {
 
 	got := rehearseFiles(t, d.options, "ALTER TABLE orders ADD note text")
 	if got.Comparison == nil || len(got.Comparison.UntriedCode) > 0 {
-		t.Errorf("got %q and %+v, want that unrelated code does not run", got.StopReason, got.Comparison)
+		t.Errorf("got %q and %+v, want that unrelated code does not run", got.stopText(), got.Comparison)
 	}
 
 	leftSQL := "SELECT count(*)::text FROM pg_database WHERE datdba = " + ops.QuoteLiteral(d.owner) + "::regrole"
@@ -178,8 +178,8 @@ func TestTemporaryFilesAreLimitedIfRoleMay(t *testing.T) {
 
 	const sql = "WITH w AS MATERIALIZED (SELECT repeat('x', 9000), generate_series(1, 9000)) SELECT count(*) FROM w"
 	got := rehearseFiles(t, d.options, sql)
-	if got.Failure != nil || !strings.Contains(got.StopReason, "more than 50 MB of temporary files") {
-		t.Errorf("got %q and %+v, want a stop without a failure", got.StopReason, got.Failure)
+	if got.Failure != nil || !strings.Contains(got.stopText(), "more than 50 MB of temporary files") {
+		t.Errorf("got %q and %+v, want a stop without a failure", got.stopText(), got.Failure)
 	}
 
 	got = rehearseFiles(t, d.options, "CREATE FUNCTION report() RETURNS bigint RETURN ("+sql+")")
@@ -189,7 +189,7 @@ func TestTemporaryFilesAreLimitedIfRoleMay(t *testing.T) {
 
 	clustertest.Exec(t, d.superuserURL, "ALTER ROLE "+d.owner+" SET temp_file_limit = '1MB'")
 	if got := rehearseFiles(t, d.options, sql); got.Failure == nil {
-		t.Errorf("got %q, want a failure at the role's own limit", got.StopReason)
+		t.Errorf("got %q, want a failure at the role's own limit", got.stopText())
 	}
 }
 
@@ -209,8 +209,8 @@ func TestTriggerThatWritesToForeignTableIsNoFailure(t *testing.T) {
 			CREATE OR REPLACE TRIGGER t AFTER UPDATE ON orders FOR EACH ROW EXECUTE FUNCTION archive()`)
 
 		got := rehearseFiles(t, d.options, "UPDATE orders SET history = 2")
-		if got.Failure != nil || !strings.HasPrefix(got.NoRowsReason, "The copy lacks ") {
-			t.Errorf("%s: got %q and %+v, want that the copy lacks it", table, got.NoRowsReason, got.Failure)
+		if got.Failure != nil || !strings.HasPrefix(got.noRowsText(), "The copy lacks ") {
+			t.Errorf("%s: got %q and %+v, want that the copy lacks it", table, got.noRowsText(), got.Failure)
 		}
 	}
 }

@@ -66,7 +66,7 @@ func fingerprintWrite(s script.Statement) (form uint64, isWrite bool) {
 func (f *fileRunner) addRepeat(took time.Duration) (isAdded bool) {
 	done := f.currentStep().Statements
 	model, isRepeat := f.repeats[len(done)]
-	f.untracedTime += took - f.trace.roundTrip
+	f.untracedTime += took - f.trace.Copy.roundTrip
 	if !isRepeat || f.untracedTime > maxUntracedTime || hasNewLock(done[model]) || hasNewLock(done[len(done)-1]) {
 		f.untracedTime = 0
 		return false

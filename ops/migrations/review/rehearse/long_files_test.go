@@ -74,7 +74,7 @@ func TestTimeOfTracingAndNetworkIsNotTheFilesTime(t *testing.T) {
 
 	insert := Statement{Took: 51 * time.Millisecond}
 	step := Step{Statements: slices.Repeat([]Statement{insert}, 1000)}
-	trace := Trace{roundTrip: 50 * time.Millisecond, Steps: []Step{step}}
+	trace := Observation{Copy: Copy{roundTrip: 50 * time.Millisecond}, Steps: []Step{step}}
 	if got := trace.StatementTime(); got != time.Second {
 		t.Errorf("statement time = %s, want 1s", got)
 	}

@@ -34,7 +34,7 @@ func TestCopyShowsEachLossAndLaggingSequenceOnce(t *testing.T) {
 			steps := parseSteps(expectedHarm.ReplaceAllString(sql, ""))
 			trace := rehearseSteps(t, rehearser, newOptionsWithRows(url), steps)
 			if trace.Effects == nil {
-				t.Fatalf("the rows were not compared: %+v %s", trace.Failure, trace.NoRowsReason)
+				t.Fatalf("the rows were not compared: %+v %s", trace.Failure, trace.noRowsText())
 			}
 			trace.AddToSteps(steps)
 

@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/restore/dbserver"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/locking"
 	"github.com/dbbot/dbbot/ops/pg/connect"
@@ -72,7 +73,7 @@ func openLive(tb testing.TB, o Options) *apply.Conn {
 	return live
 }
 
-func rehearseSteps(tb testing.TB, r *Rehearser, o Options, steps []lint.ParsedStep) Trace {
+func rehearseSteps(tb testing.TB, r *Rehearser, o Options, steps []lint.ParsedStep) Observation {
 	tb.Helper()
 	live := openLive(tb, o)
 	defer live.Close()
@@ -80,7 +81,7 @@ func rehearseSteps(tb testing.TB, r *Rehearser, o Options, steps []lint.ParsedSt
 }
 
 // rehearseFiles waits for the end of a rehearsal and for the removal of its database.
-func rehearseFiles(tb testing.TB, o Options, files ...string) Trace {
+func rehearseFiles(tb testing.TB, o Options, files ...string) Observation {
 	tb.Helper()
 	r := newTestRehearser(tb)
 	t := rehearseSteps(tb, r, o, parseSteps(files...))
@@ -133,3 +134,17 @@ func readLintTestdata(tb testing.TB, name string) string {
 	}
 	return string(text)
 }
+
+// These return the sentences of an observation's gaps, or "".
+
+func (o Observation) skipText() string { return o.Gaps.Find(gap.Skipped).String() }
+
+func (o Observation) refusalText() string { return o.Gaps.Find(gap.Refused).String() }
+
+func (o Observation) stopText() string { return o.Gaps.Find(gap.Stopped).String() }
+
+func (o Observation) uncomparedText() string { return o.Gaps.Find(gap.Comparison).String() }
+
+func (o Observation) noRowsText() string { return o.Gaps.Find(gap.Rows).String() }
+
+func (o Observation) listMissing() []string { return o.Gaps.ListObjects(gap.MissingObjects) }

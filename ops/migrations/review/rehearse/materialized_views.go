@@ -65,7 +65,7 @@ func (r *rehearsalRun) fillNeededViews(ctx context.Context) error {
 		batch.Queue(refreshViewsSQL)
 
 		err := r.conn.SendBatch(ctx, &batch).Close()
-		if limitErr := checkTempFileLimit(err, r.chooseMaxTempBytes()); limitErr != nil {
+		if limitErr := checkTempFileLimit(err, r.chooseMaxTempBytes(), r.scratchServer.isRealServer); limitErr != nil {
 			return limitErr
 		}
 		return err

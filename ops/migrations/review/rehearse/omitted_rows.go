@@ -4,21 +4,22 @@ import (
 	"slices"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
 )
 
 // SelectAffectedTables returns those of some tables that the steps name, or that the rehearsal has read or changed. New
-// rows from a trigger do not count, because they need no earlier ones. The names have their schemas. The trace may be
-// zero.
-func (t Trace) SelectAffectedTables(steps []lint.ParsedStep, tables []string) []string {
+// rows from a trigger do not count, because they need no earlier ones. The names have their schemas. The observation
+// may be zero.
+func (o Observation) SelectAffectedTables(steps []lint.ParsedStep, tables []string) []string {
 	if len(tables) == 0 {
 		return nil
 	}
 
 	isChanged := map[string]bool{}
-	for _, step := range t.Steps {
+	for _, step := range o.Steps {
 		for _, statement := range step.Statements {
 			for _, lock := range statement.Trace.Locks {
 				if lock.Mode != "" && lock.Mode != locking.RowExclusive {
@@ -30,16 +31,17 @@ func (t Trace) SelectAffectedTables(steps []lint.ParsedStep, tables []string) []
 
 	isNamed := selectUsedTables(steps).IsUsed
 	return ops.Filter(tables, func(key string) bool {
-		return isChanged[key] || slices.Contains(t.scannedTables, key) || isNamed(schema.SplitKey(key))
+		return isChanged[key] || slices.Contains(o.scannedTables, key) || isNamed(schema.SplitKey(key))
 	})
 }
 
-// explainOmittedRows returns a sentence if the result may depend on rows that the backup leaves out, otherwise "".
-func (r *rehearsalRun) explainOmittedRows(t *Trace) string {
+// findOmittedRows returns nil unless the result may depend on rows that the backup leaves out.
+func (r *rehearsalRun) findOmittedRows(t *record) *gap.Gap {
 	failure := t.Failure
 	failsWithAnyRows := failure != nil && !canBeCausedByRows(failure.Code)
-	if t.OmittedTables == "" || failsWithAnyRows {
-		return ""
+	omitted := t.Gaps.ListObjects(gap.OmittedRows)
+	if len(omitted) == 0 || failsWithAnyRows {
+		return nil
 	}
 
 	steps := r.steps
@@ -49,7 +51,7 @@ func (r *rehearsalRun) explainOmittedRows(t *Trace) string {
 
 	affected := t.SelectAffectedTables(steps, r.missing.omittedParts)
 	if len(affected) == 0 && (failure == nil || !failure.insideFunction) {
-		return ""
+		return nil
 	}
-	return "The backup leaves out the rows of " + t.OmittedTables + ", and the result may depend on them."
+	return gap.New(gap.UsesOmittedRows, omitted...)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -45,14 +46,15 @@ func TestRehearsalOnRowsGivesNoResultThatOmittedRowsCouldChange(t *testing.T) {
 	} {
 		trace := r.RehearseOnRows(t.Context(), o, planner.Status{Tool: planner.GolangMigrate}, parseSteps(sql))
 
-		got := "passes" + trace.RefusalReason + trace.StopReason
+		got := "passes" + trace.refusalText() + trace.stopText()
 		if trace.Failure != nil {
 			got = "fails"
-		} else if strings.HasPrefix(trace.StopReason, "The backup leaves out the rows of logs") {
+		} else if strings.HasPrefix(trace.stopText(), "The backup leaves out the rows of logs") {
 			got = "not tried"
 		}
-		if got != want || trace.OmittedTables != "logs" {
-			t.Errorf("%s: %s without %q, want %s without logs", sql, got, trace.OmittedTables, want)
+		if got != want || strings.Join(trace.Gaps.ListObjects(gap.OmittedRows), "") != "logs" {
+			t.Errorf("%s: %s without %q, want %s without logs",
+				sql, got, strings.Join(trace.Gaps.ListObjects(gap.OmittedRows), ""), want)
 		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 const indexBetweenTransactionsSQL = "COMMIT; CREATE INDEX CONCURRENTLY ON parent (n); BEGIN; "
 
 // rehearseDrizzleFiles rehearses on a database in which child has a deferred foreign key to parent.
-func rehearseDrizzleFiles(t *testing.T, files ...string) Trace {
+func rehearseDrizzleFiles(t *testing.T, files ...string) Observation {
 	t.Helper()
 	url := clustertest.NewDatabase(t)
 	clustertest.Exec(t, url, "CREATE TABLE parent (id int PRIMARY KEY, n int)",

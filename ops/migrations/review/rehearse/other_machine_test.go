@@ -9,6 +9,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup/restore/dbserver"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/hosted"
@@ -36,10 +37,12 @@ func TestRehearsalSubstitutesLocaleOnlyWithoutAnotherServer(t *testing.T) {
 		trace := rehearseSteps(t, r, o, parseSteps("CREATE TABLE users (id int)"))
 		r.Close()
 
-		if trace.Server != tt.wantServer || trace.MissingLocale != tt.wantMissing {
-			t.Errorf("%+v: %s, and without the locale %q", tt, summarizeOutcome(trace), trace.MissingLocale)
+		if trace.Copy.Server != tt.wantServer ||
+			strings.Join(trace.Gaps.ListObjects(gap.OtherLocale), "") != tt.wantMissing {
+			t.Errorf("%+v: %s, and without the locale %q",
+				tt, summarizeOutcome(trace), strings.Join(trace.Gaps.ListObjects(gap.OtherLocale), ""))
 		}
-		if strings.Contains(log.String(), "fallback to the live server") != trace.IsOnRealServer {
+		if strings.Contains(log.String(), "fallback to the live server") != (trace.Copy.Place == LiveServer) {
 			t.Errorf("%+v: want only a fallback in the log, got:\n%s", tt, &log)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/probe"
 	"github.com/dbbot/dbbot/ops/pg/connect"
 	"github.com/dbbot/dbbot/ops/pg/script"
@@ -18,8 +19,6 @@ import (
 
 // dbbot looks for changes to roles before each commit. It cannot do so if a DO block or a procedure commits by itself.
 // Such code may therefore commit only if nothing that it can reach looks like such a change.
-
-var errCommitsUnchecked = errors.New("the file commits by itself, and may change what all databases share")
 
 // statementStart keeps a pattern from matching a message such as 'cannot create user'.
 const statementStart = `(?i)(?:^|[;'$]|\b(?:begin|then|else|loop)\b)\s*`
@@ -65,7 +64,7 @@ func (f *fileRunner) runCommittingCode(ctx context.Context, s script.Statement) 
 	}
 	err = f.runUntraced(ctx, s)
 	if connect.SQLState(err) == pgerrcode.InvalidTransactionTermination {
-		return errCommitsUnchecked
+		return gap.New(gap.CommitsUnchecked)
 	}
 	return err
 }
@@ -79,7 +78,7 @@ func (f *fileRunner) checkUnparsedFile(ctx context.Context, sql string) error {
 
 	mayChangeShared, err := f.mayChangeShared(ctx, code)
 	if err == nil && mayChangeShared {
-		return errCommitsUnchecked
+		return gap.New(gap.CommitsUnchecked)
 	}
 	return err
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,6 +17,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/review/compare"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/snapshot"
 	"github.com/dbbot/dbbot/ops/pg/connect"
@@ -28,7 +28,7 @@ type rehearsalRun struct {
 	rehearser      *Rehearser
 	options        Options
 	steps          []lint.ParsedStep
-	trace          Trace
+	trace          record
 	id             string
 	startedAt      time.Time
 	timeout        time.Duration
@@ -183,7 +183,7 @@ func (r *rehearsalRun) closeSessions() {
 
 // recordRefusal writes into the trace why the rehearsal ended before its first statement.
 func (r *rehearsalRun) recordRefusal(err error) error {
-	r.trace.RefusalReason = ops.ErrorMessageWithHint(err, "It could not be prepared. See dbbot's log.")
+	r.trace.Gaps.Set(gap.Refused, newErrorGap(gap.NotPrepared, err))
 	return err
 }
 
@@ -225,10 +225,13 @@ func (r *rehearsalRun) createAndFillScratchDatabase(ctx context.Context, scratch
 	if err != nil {
 		return err
 	}
-	r.trace.Server, r.trace.Version = r.scratchServer.describe(), r.scratchServer.version
-	r.trace.MissingLocale = scratch.missingLocale
-	r.trace.IsOnTemporaryServer = r.scratchServer.isTemporary
-	r.trace.HasRows = r.scratchServer.templateDatabase != "" || r.smallTables != nil
+	r.trace.Copy = r.scratchServer.describeCopy()
+	if r.smallTables != nil {
+		r.trace.Copy.Rows = SmallTables
+	}
+	if scratch.missingLocale != "" {
+		r.trace.addDetail(gap.OtherLocale, scratch.missingLocale)
+	}
 	r.switchToRealRoleIfPossible(ctx, scratch)
 	r.conn, err = r.openSession(ctx, scratch)
 	if err != nil {
@@ -256,7 +259,7 @@ func (r *rehearsalRun) runAndCompare(ctx context.Context, scratch *scratchDataba
 	if len(r.judgedSteps()) == len(r.steps) {
 		finishComparison = r.beginComparison(ctx, scratch)
 	}
-	runner, err := r.newFileRunner(ctx, &r.trace)
+	runner, err := r.newFileRunner(ctx, &r.trace.Observation)
 	if err != nil {
 		return r.recordRefusal(err)
 	}
@@ -281,7 +284,7 @@ func (r *rehearsalRun) runAndCompare(ctx context.Context, scratch *scratchDataba
 	r.findMissingSetting(ctx)
 	r.trace.Took = time.Since(r.startedAt)
 	if err != nil {
-		r.trace.StopReason = r.stopReason(ctx)
+		r.trace.Gaps.Set(gap.Stopped, r.findInterruption(ctx))
 		return err
 	}
 	r.trace.stoppedAt, r.trace.usedTables = r.trace.Failure, slices.Collect(maps.Keys(runner.usedTables))
@@ -329,27 +332,28 @@ func (r *rehearsalRun) completeCopy(ctx context.Context) (snapshot.Schema, error
 	}
 
 	r.missing.unusedExtensions = r.listUnusedExtensions()
-	r.trace.Missing = r.missing.describe()
-	r.trace.IsOnRealServer = r.scratchServer.isRealServer
-	r.trace.HadRealRights = r.isBranch || r.scratchServer.hasRealRoles() && r.hasRealRights && !r.usesOtherRole
+	missing := r.missing.describe()
+	r.trace.Copy.HadRealRights = r.isBranch || (r.scratchServer.hasRealRoles() && r.hasRealRights && !r.usesOtherRole)
 	if r.scratchServer.noRowsReason != "" {
-		r.trace.Missing = append(r.trace.Missing, "the rows of rehearsal_url, because "+r.scratchServer.noRowsReason)
+		missing = append(missing, "the rows of rehearsal_url, because "+r.scratchServer.noRowsReason)
 	}
+	r.trace.addDetail(gap.MissingObjects, missing...)
 	return before, nil
 }
 
 // judgeResult says how certain a failure is. It withdraws a result that depends on something that the copy lacks.
-func (r *rehearsalRun) judgeResult(t *Trace, usedRelations []string) {
+func (r *rehearsalRun) judgeResult(t *record, usedRelations []string) {
 	if t.Failure == nil {
-		t.StopReason = cmp.Or(explainUsedEmptyTables(r.missing.emptyTables, usedRelations), r.explainOmittedRows(t))
+		t.Gaps.Set(gap.Stopped, cmp.Or(findUsedEmptyTables(r.missing.emptyTables, usedRelations), r.findOmittedRows(t)))
 		return
 	}
 
 	conditions := r.collectConditions(t)
 	t.Failure.judgeCertainty(conditions)
-	if cause := cmp.Or(t.Failure.findCauseInCopy(conditions), r.explainOmittedRows(t)); cause != "" {
-		file := ops.PrintableName(r.steps[t.Failure.Step].Step.Migration.Name)
-		t.StopReason = fmt.Sprintf("%s PostgreSQL stopped %s there: %s.", cause, file, strings.TrimSuffix(t.Failure.Message, "."))
+	if cause := cmp.Or(t.Failure.findCauseInCopy(conditions), r.findOmittedRows(t)); cause != nil {
+		file := r.steps[t.Failure.Step].Step.Migration.Name
+		cause.Next = &gap.Gap{Kind: gap.FailedInCopy, File: file, Message: t.Failure.Message}
+		t.Gaps.Set(gap.Stopped, cause)
 		t.Failure = nil
 	}
 }
@@ -362,33 +366,35 @@ func (r *rehearsalRun) recordSchemaChanges(ctx context.Context, before snapshot.
 		after = r.queueSchema(batch)
 	})
 	if err == nil {
-		r.trace.Changes = compareSchemas(before, after)
-		r.trace.ChangedColumns = snapshot.CompareColumns(before, after)
-		r.trace.KeptColumns = snapshot.FindKeptColumns(before, after)
+		r.trace.Schema.Changes = compareSchemas(before, after)
+		r.trace.Schema.ChangedColumns = snapshot.CompareColumns(before, after)
+		r.trace.Schema.KeptColumns = snapshot.FindKeptColumns(before, after)
 	}
 	return err
 }
 
-func (r *rehearsalRun) stopReason(ctx context.Context) string {
+// findInterruption says why the files were stopped from outside.
+func (r *rehearsalRun) findInterruption(ctx context.Context) *gap.Gap {
 	switch {
 	case errors.Is(context.Cause(ctx), errClosing):
-		return closingReason
+		return gap.New(gap.Closing)
 	case ctx.Err() != nil && r.hasNoDump:
-		return r.explainSlowDump()
+		return newSlowDumpGap(r.timeout)
 	case ctx.Err() != nil:
-		return fmt.Sprintf("It took longer than %.0f seconds, so dbbot did not try %s.",
-			r.timeout.Seconds(), r.describeUntriedFiles())
+		return r.addUntriedFiles(&gap.Gap{Kind: gap.Timeout, Duration: r.timeout})
 	}
-	return "The rehearsal server stopped it."
+	return gap.New(gap.ServerStopped)
 }
 
-func (r *rehearsalRun) collectConditions(t *Trace) failureConditions {
+func (r *rehearsalRun) collectConditions(t *record) failureConditions {
 	return failureConditions{
-		sameVersion: r.scratchServer.version/10000 == r.real.version/10000,
-		hasRows:     t.HasRows, sameSchema: r.hasSameSchema, missing: r.missing,
-		hasRealRights:      t.HadRealRights && !r.mayLackPowerFor(t.Failure),
+		sameVersion:        r.scratchServer.version/10000 == r.real.version/10000,
+		hasRows:            t.Copy.HasRows(),
+		sameSchema:         r.hasSameSchema,
+		missing:            r.missing,
+		hasRealRights:      t.Copy.HadRealRights && !r.mayLackPowerFor(t.Failure),
 		isAtOwnMemoryLimit: r.isAtOwnMemoryLimit(t.Failure),
 		mayFireTrigger:     mayFireTrigger(r.steps, r.tablesWithTriggers),
-		earlierFileRefused: slices.ContainsFunc(t.Steps[:t.Failure.Step], func(step Step) bool { return step.RefusalReason != "" }),
+		earlierFileRefused: slices.ContainsFunc(t.Steps[:t.Failure.Step], Step.WasSkipped),
 	}
 }

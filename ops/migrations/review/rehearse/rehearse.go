@@ -17,6 +17,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/pg/scratchserver"
 )
@@ -87,7 +88,7 @@ type Rehearser struct {
 // cachedTrace is a stored result. Its key identifies database, files, schema and privileges.
 type cachedTrace struct {
 	key string
-	Trace
+	record
 }
 
 func New(log *slog.Logger) *Rehearser {
@@ -101,9 +102,6 @@ func New(log *slog.Logger) *Rehearser {
 
 // errClosing is the cause with which Close ends the rehearsals.
 var errClosing = errors.New("dbbot is stopping")
-
-// closingReason is errClosing for people.
-const closingReason = "dbbot is stopping."
 
 // Close ends all rehearsals, and waits up to closeTimeout until their databases are removed.
 func (r *Rehearser) Close() {
@@ -119,9 +117,9 @@ func (r *Rehearser) Close() {
 }
 
 // Rehearse returns when the rehearsal has ended, and removes its database in the background. It reads the real database
-// over live. It returns no error: the trace says why it is incomplete. The same files on the same schema are rehearsed
+// over live. It returns no error: the gaps say why it is incomplete. The same files on the same schema are rehearsed
 // once, also for concurrent callers.
-func (r *Rehearser) Rehearse(ctx context.Context, o Options, live *apply.Conn, steps []lint.ParsedStep) Trace {
+func (r *Rehearser) Rehearse(ctx context.Context, o Options, live *apply.Conn, steps []lint.ParsedStep) Observation {
 	run := &rehearsalRun{rehearser: r, options: o, steps: steps, timeout: rehearsalTimeout}
 	if deadline, hasDeadline := ctx.Deadline(); hasDeadline { // the caller needs some time for the rest of its plan
 		run.timeout = min(run.timeout, time.Until(deadline)*9/10)
@@ -131,19 +129,19 @@ func (r *Rehearser) Rehearse(ctx context.Context, o Options, live *apply.Conn, s
 	if o.CopiesSmallTables {
 		r.rememberLargeTables(o, steps, trace)
 	}
-	if o.AvoidsLiveServer && trace.RefusalReason != "" {
-		return Trace{SkipReason: trace.RefusalReason}
+	if refusal := trace.Gaps.Find(gap.Refused); refusal != nil && o.AvoidsLiveServer {
+		return Observation{Gaps: gap.List{refusal.WithPart(gap.Skipped)}}
 	}
-	return trace
+	return trace.Observation
 }
 
 // runUntilClosed calls work with a context that ends after the run's timeout, or with Close. The trace has what people
 // should know, and the error of work is for the log.
-func (r *Rehearser) runUntilClosed(ctx context.Context, run *rehearsalRun, work func(context.Context) error) Trace {
+func (r *Rehearser) runUntilClosed(ctx context.Context, run *rehearsalRun, work func(context.Context) error) record {
 	r.mu.Lock()
 	if r.lifetime.Err() != nil {
 		r.mu.Unlock()
-		return Trace{RefusalReason: closingReason, WasInterrupted: true}
+		return record{Gaps: gap.List{{Part: gap.Refused, Kind: gap.Closing}}}
 	}
 	r.running.Add(1)
 	r.mu.Unlock()
@@ -159,22 +157,18 @@ func (r *Rehearser) runUntilClosed(ctx context.Context, run *rehearsalRun, work 
 	run.id, run.startedAt = newID(), time.Now()
 	if p := ops.CapturePanic(func() { err = work(ctx) }); p != nil { // a later rehearsal removes the database
 		r.log.Error("rehearsal: panic", "database", run.options.Alias, "cause", ops.Redact(fmt.Sprint(p)))
-		run.trace.StopReason = "dbbot had an internal error. See its log."
+		run.trace.Gaps.Set(gap.Stopped, gap.New(gap.InternalError))
 	}
 	if err != nil {
 		r.log.Warn("rehearsal", "database", run.options.Alias, "cause", ops.Redact(errorWithCause(err)))
 	}
-	if err != nil && ctx.Err() != nil && !errors.Is(err, errNoSlot) {
-		run.trace.RefusalReason, run.trace.StopReason = "", run.stopReason(ctx)
-		run.trace.WasInterrupted = errors.Is(context.Cause(ctx), errClosing)
+	stop, _ := errors.AsType[*gap.Gap](err)
+	if stop == nil && err != nil && ctx.Err() != nil && !errors.Is(err, errNoSlot) {
+		stop = run.findInterruption(ctx)
 	}
-	if errors.Is(err, errDumpTooSlow) {
-		run.trace.RefusalReason = ""
-		run.trace.StopReason = run.explainSlowDump()
-	}
-	if limit, isReached := errors.AsType[*sizeLimitError](err); isReached {
-		run.trace.RefusalReason = ""
-		run.trace.StopReason = run.explainSizeLimit(limit, run.describeUntriedFiles())
+	if stop != nil {
+		run.trace.Gaps.Set(gap.Refused, nil)
+		run.trace.Gaps.Set(gap.Stopped, run.addUntriedFiles(stop))
 	}
 	return run.trace
 }
@@ -207,7 +201,7 @@ func hashSteps(steps []lint.ParsedStep) string {
 	return hex.EncodeToString(h.Sum(nil))
 }
 
-func (r *Rehearser) cacheTrace(key string, t Trace) {
+func (r *Rehearser) cacheTrace(key string, t record) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	others := slices.DeleteFunc(r.cachedTraces, func(k cachedTrace) bool { return k.key == key })
@@ -218,12 +212,12 @@ func (r *Rehearser) cacheTrace(key string, t Trace) {
 	}
 }
 
-func (r *Rehearser) findCachedTrace(key string) (Trace, bool) {
+func (r *Rehearser) findCachedTrace(key string) (record, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	i := slices.IndexFunc(r.cachedTraces, func(k cachedTrace) bool { return k.key == key })
 	if i < 0 {
-		return Trace{}, false
+		return record{}, false
 	}
 	return r.cachedTraces[i].clone(), true
 }

@@ -50,7 +50,8 @@ func TestRehearsalTracesLocksOfEachStatement(t *testing.T) {
 	if held := got.Steps[0].Statements[2].Trace.HeldModes["public.orders"]; held != "AccessExclusive" {
 		t.Errorf("held mode = %q, want AccessExclusive", held)
 	}
-	if got.Failure != nil || got.RefusalReason+got.StopReason != "" || got.HasRows || len(got.Missing) > 0 || got.Server != "the same server" || got.Took == 0 {
+	if got.Failure != nil || got.refusalText()+got.stopText() != "" || got.Copy.HasRows() ||
+		len(got.listMissing()) > 0 || got.Copy.Server != "the same server" || got.Took == 0 {
 		t.Errorf("got %+v, want a finished rehearsal without rows on the same server", got)
 	}
 	if left := listScratchDatabases(t, url); len(left) > 0 {
@@ -78,7 +79,7 @@ func TestRehearsalAcceptsSetTransactionWherePostgreSQLDoes(t *testing.T) {
 	}
 }
 
-func formatTracedLocks(trace Trace) (all []string) {
+func formatTracedLocks(trace Observation) (all []string) {
 	for _, s := range trace.Steps {
 		for _, one := range s.Statements {
 			if !one.Traced {
@@ -122,7 +123,8 @@ func TestRehearsalIsRefusedForUnsafeOrUnreachableServers(t *testing.T) {
 		o := good
 		tt.change(&o)
 		got := rehearseFiles(t, o, "ALTER TABLE orders ADD x int")
-		if !strings.HasPrefix(got.RefusalReason, tt.want) || len(got.Steps) > 0 || strings.Contains(got.RefusalReason, "hunter2") {
+		if !strings.HasPrefix(got.refusalText(), tt.want) || len(got.Steps) > 0 ||
+			strings.Contains(got.refusalText(), "hunter2") {
 			t.Errorf("want %q, got %+v", tt.want, got)
 		}
 	}

@@ -77,7 +77,7 @@ func (r *reverseProof) previewRows(ctx context.Context) (set reverse.Set, sample
 }
 
 func (r *reverseProof) selectTables(ctx context.Context, samples reverse.Samples) (err error) {
-	if r.trace.HasRows && !r.trace.HasPassedOnLiveRows {
+	if r.trace.Copy.HasRows() && !r.trace.HasPassedOnLiveRows() {
 		return nil
 	}
 	if !r.options.CopiesSmallTables {
@@ -98,7 +98,7 @@ func (r *reverseProof) selectTables(ctx context.Context, samples reverse.Samples
 		return err
 	}
 
-	mayUseOthers := !r.trace.HasPassedOnLiveRows && len(r.tables.listFilled()) > 0
+	mayUseOthers := !r.trace.HasPassedOnLiveRows() && len(r.tables.listFilled()) > 0
 	r.isSampled = r.tables.lacksRows || mayUseOthers
 	for _, t := range ops.Filter(r.tables.omitted, func(t liveTable) bool { return t.IsReadable && !t.IsView }) {
 		const firstRowsSQL = "ctid = ANY (ARRAY(SELECT ctid FROM ONLY %s LIMIT %d))"

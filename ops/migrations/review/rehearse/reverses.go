@@ -165,7 +165,7 @@ func withoutReverse(set reverse.Set, file lint.ParsedStep, step int, reason stri
 // getPastFile changes the copy's schema back for the earlier files, if a file has only its down file.
 func (r *rehearsalRun) getPastFile(ctx context.Context, step int, file reverse.File) (isPast bool) {
 	down := lint.ParseSteps([]planner.Step{{Migration: r.steps[step].Step.Migration, Down: true}})
-	if runner, err := r.newFileRunner(ctx, &Trace{}); err != nil || runner.runSteps(ctx, down) != nil {
+	if runner, err := r.newFileRunner(ctx, &Observation{}); err != nil || runner.runSteps(ctx, down) != nil {
 		return false
 	}
 	if err := connect.ExecScript(ctx, r.conn, "ROLLBACK"); err != nil { // after a failure, Prepare may still get there
@@ -284,7 +284,7 @@ func (r *rehearsalRun) proveReverse(
 }
 
 func (r *rehearsalRun) runOneStep(ctx context.Context, step int) error {
-	var trace Trace
+	var trace Observation
 	runner, err := r.newFileRunner(ctx, &trace)
 	if err != nil {
 		return err

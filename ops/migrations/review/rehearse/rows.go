@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/pg/connect"
@@ -37,11 +38,13 @@ type tableSelector = func(scratchdb.RowOrigin) (scratchdb.TableSelection, error)
 
 // RehearseOnRows runs the steps in a copy with the rows of the database. It returns when the copy is removed again. current is
 // the state of the real database: migrations that have run there since the time of the rows also run in the copy, first.
-func (r *Rehearser) RehearseOnRows(ctx context.Context, o Options, current planner.Status, steps []lint.ParsedStep) Trace {
+func (r *Rehearser) RehearseOnRows(
+	ctx context.Context, o Options, current planner.Status, steps []lint.ParsedStep,
+) Observation {
 	run := &rehearsalRun{rehearser: r, options: o, steps: steps, timeout: rowRehearsalTimeout, isOnCopiedRows: true}
 	return r.runUntilClosed(ctx, run, func(ctx context.Context) error {
 		return run.readAndRehearseOnRows(ctx, current)
-	})
+	}).Observation
 }
 
 func (r *rehearsalRun) readAndRehearseOnRows(ctx context.Context, current planner.Status) (err error) {
@@ -84,7 +87,9 @@ func (r *rehearsalRun) copyRowsAndRun(
 		}
 	}()
 	r.isBranch, r.missing.emptyTables = copied.Origin.IsPresent, copied.EmptyTables
-	r.trace.OmittedTables = copied.OmittedTables
+	if copied.OmittedTables != "" {
+		r.trace.addDetail(gap.OmittedRows, copied.OmittedTables)
+	}
 	r.missing.omittedParts = copied.OmittedParts
 	scratch, err := r.connectToCopy(ctx, copied)
 	if err != nil {
@@ -157,8 +162,8 @@ func (r *rehearsalRun) connectToCopy(ctx context.Context, copied scratchdb.Copy)
 		return nil, err
 	}
 	scratch.name, r.scratchServer.templateDatabase = info.database, info.database
-	r.trace.Server, r.trace.Version = r.scratchServer.describe(), r.scratchServer.version
-	r.trace.HasRows, r.trace.RowsAt = true, copied.Origin.At
+	r.trace.Copy = r.scratchServer.describeCopy()
+	r.trace.Copy.RowsAt = copied.Origin.At
 	r.conn, err = r.openSession(ctx, scratch)
 	if err == nil {
 		err = dropExternalObjects(ctx, r.conn, &r.missing)

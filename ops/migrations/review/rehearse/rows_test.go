@@ -11,6 +11,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/pg/scratchdb"
 	"github.com/dbbot/dbbot/ops/pg/toolhistory"
 	"github.com/dbbot/dbbot/ops/testkit"
@@ -70,11 +71,12 @@ func TestRehearsalOnRowsSelectsUsedTablesAndDropsCopy(t *testing.T) {
 	rows := &fakeRowSource{tb: t, sql: shopSQL}
 	o := Options{Alias: "orders", URL: ops.Secret(url), ScratchServerURL: ops.Secret(other.URL("postgres")), Rows: rows, Tool: planner.GolangMigrate}
 	r := newTestRehearser(t)
-	rehearse := func(files ...string) Trace {
+	rehearse := func(files ...string) Observation {
 		return r.RehearseOnRows(t.Context(), o, planner.Status{Tool: planner.GolangMigrate}, parseSteps(files...))
 	}
 	got := rehearse("UPDATE orders SET note = 'y'", "ALTER TABLE orders ALTER total TYPE bigint")
-	if got.RefusalReason+got.StopReason != "" || got.Failure != nil || !got.HasRows || got.RowsAt.Hour() != 3 || len(formatTracedLocks(got)) != 2 {
+	if got.refusalText()+got.stopText() != "" || got.Failure != nil || !got.Copy.HasRows() ||
+		got.Copy.RowsAt.Hour() != 3 || len(formatTracedLocks(got)) != 2 {
 		t.Errorf("got %+v %+v, want two statements traced on rows", got, got.Failure)
 	}
 	if s := rows.selection; !s.IsUsed("public", "orders") || s.IsUsed("public", "customers") || !s.WithReferringTables {
@@ -217,22 +219,24 @@ func TestRehearsalMeasuresLockWaitsOfApplicationQueries(t *testing.T) {
 	o := Options{
 		Alias: "orders", URL: ops.Secret(url), ScratchServerURL: ops.Secret(other.URL("postgres")), Rows: &fakeRowSource{tb: t, sql: shop}, Tool: planner.GolangMigrate,
 	}
-	rehearse := func(sql string) Trace {
+	rehearse := func(sql string) Observation {
 		return newTestRehearser(t).RehearseOnRows(t.Context(), o, planner.Status{Tool: planner.GolangMigrate}, parseSteps(sql))
 	}
 	got := rehearse("ALTER TABLE orders ADD x int; SELECT pg_sleep(1)")
 	waits := got.TableWaits()
-	if got.UnmeasuredReason != "" || len(waits) != 1 || len(got.MeasuredWaits) != 1 || waits[0].Duration != got.MeasuredWaits["orders"] || waits[0].Duration < time.Second/2 {
+	if got.Gaps.Find(gap.Waits).String() != "" || len(waits) != 1 || len(got.MeasuredWaits) != 1 ||
+		waits[0].Duration != got.MeasuredWaits["orders"] || waits[0].Duration < time.Second/2 {
 		t.Errorf("got %+v, %+v, %+v, want a measured wait for orders", got, got.Failure, waits)
 	}
 	got = rehearse("UPDATE orders SET total = 1; SELECT pg_sleep(2)")
 	if waits := got.TableWaits(); len(waits) != 1 || waits[0].Access != "writes" {
 		t.Errorf("waits for locked rows = %+v, want one of writes", waits)
 	}
-	if got := rehearse("ALTER TABLE notes ADD x int"); got.UnmeasuredReason != "" {
-		t.Errorf("read with LIMIT and OFFSET: got %s, want a measurement", got.UnmeasuredReason)
+	if got := rehearse("ALTER TABLE notes ADD x int"); got.Gaps.Find(gap.Waits).String() != "" {
+		t.Errorf("read with LIMIT and OFFSET: got %s, want a measurement", got.Gaps.Find(gap.Waits).String())
 	}
-	if got := rehearse("ALTER TABLE customers ADD x int"); got.UnmeasuredReason == "" || len(got.TableWaits()) != 1 || len(got.MeasuredWaits) != 0 {
+	if got := rehearse("ALTER TABLE customers ADD x int"); got.Gaps.Find(gap.Waits).String() == "" ||
+		len(got.TableWaits()) != 1 || len(got.MeasuredWaits) != 0 {
 		t.Errorf("unused table: got %+v, want a wait that was not measured", got)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/probe"
 	"github.com/dbbot/dbbot/ops/pg/archive"
 	"github.com/dbbot/dbbot/ops/pg/clients"
@@ -69,8 +70,6 @@ func (r *realDatabase) findQuickestDump() (clients.Programs, error) {
 	return clients.FindProgramsOrNewer(major)
 }
 
-var errDumpTooSlow = errors.New("pg_dump needs too many round trips")
-
 // checkDumpCanFinish spares people the wait for a dump whose round trips alone exceed the time of the rehearsal.
 func (r *rehearsalRun) checkDumpCanFinish(ctx context.Context) error {
 	programs, err := r.real.findQuickestDump()
@@ -94,13 +93,12 @@ func (r *rehearsalRun) checkDumpCanFinish(ctx context.Context) error {
 			return nil
 		}
 	}
-	return errDumpTooSlow
+	return newSlowDumpGap(r.timeout)
 }
 
-func (r *rehearsalRun) explainSlowDump() string {
-	const format = "pg_dump cannot read the schema in %.0f seconds. " +
-		"Install pg_dump %d, or run dbbot nearer to the database."
-	return fmt.Sprintf(format, r.timeout.Seconds(), firstDumpWithBatchedSequences)
+func newSlowDumpGap(timeout time.Duration) *gap.Gap {
+	program := fmt.Sprint("pg_dump ", firstDumpWithBatchedSequences)
+	return &gap.Gap{Kind: gap.SlowDump, Objects: []string{program}, Duration: timeout}
 }
 
 // dumpSchema dumps the schema of the real database, without rows. It waits for a lock only briefly.

@@ -20,11 +20,11 @@ func TestRehearsalFindsSchemaErrorsThatLintCannotPredict(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var trace Trace
+	var trace Observation
 	p := &fileRunner{lockTracer: w, trace: &trace}
 	for _, text := range h.files {
 		name, sql, _ := strings.Cut(text, "\n")
-		trace = Trace{}
+		trace = Observation{}
 		if err := p.runSteps(t.Context(), parseSteps(sql)); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}

@@ -29,7 +29,8 @@ func TestRehearsalCopiesWholeSchemaAndListsChangedObjects(t *testing.T) {
 		DO $$ BEGIN EXECUTE 'CREATE OR REPLACE FUNCTION touch() RETURNS trigger LANGUAGE plpgsql AS ''BEGIN RETURN OLD; END'''; END $$`
 	o, r := sameServerOptions(t, url), newTestRehearser(t)
 	got := rehearseSteps(t, r, o, parseSteps(sql))
-	if got.Failure != nil || got.RefusalReason != "" || len(got.Missing) != 1 || got.Missing[0] != "the extension pg_stat_statements" {
+	if got.Failure != nil || got.refusalText() != "" || len(got.listMissing()) != 1 ||
+		got.listMissing()[0] != "the extension pg_stat_statements" {
 		t.Fatalf("got %+v %+v, want success with only pg_stat_statements missing", got, got.Failure)
 	}
 	want := []Change{
@@ -41,8 +42,8 @@ func TestRehearsalCopiesWholeSchemaAndListsChangedObjects(t *testing.T) {
 		{Added, "constraint", "old.old_later_check"},
 		{Added, "table", "side.fresh"},
 	}
-	if !slices.Equal(got.Changes, want) {
-		t.Errorf("changes: %v, want %v", got.Changes, want)
+	if !slices.Equal(got.Schema.Changes, want) {
+		t.Errorf("changes: %v, want %v", got.Schema.Changes, want)
 	}
 }
 
@@ -60,7 +61,7 @@ func TestConstraintOfDomainIsListedOnlyIfDomainStays(t *testing.T) {
 		"CREATE DOMAIN cents AS int CHECK (VALUE >= 0)": {Added, "domain", "cents"},
 		"ALTER DOMAIN stars DROP CONSTRAINT low":        {Removed, "constraint", "stars.low"},
 	} {
-		if got := rehearseSteps(t, r, o, parseSteps(sql)).Changes; !slices.Equal(got, []Change{want}) {
+		if got := rehearseSteps(t, r, o, parseSteps(sql)).Schema.Changes; !slices.Equal(got, []Change{want}) {
 			t.Errorf("%s: got %v, want only %v", sql, got, want)
 		}
 	}
@@ -75,7 +76,7 @@ func TestRehearsalFindsColumnsThatEndWithTheirOldDefinitions(t *testing.T) {
 		ALTER TABLE "Tag" ALTER "Same" SET NOT NULL, ALTER "Same" SET DEFAULT 1, ALTER required SET NOT NULL;
 		ALTER TABLE "Tag" ALTER other SET DEFAULT 2, ADD later int`
 
-	got := rehearseSteps(t, newTestRehearser(t), sameServerOptions(t, url), parseSteps(sql)).KeptColumns
+	got := rehearseSteps(t, newTestRehearser(t), sameServerOptions(t, url), parseSteps(sql)).Schema.KeptColumns
 
 	if len(got) != 1 || !got["Tag.Same"] {
 		t.Errorf("got %v, want only Tag.Same", got)

@@ -34,7 +34,7 @@ type scratchDatabase struct {
 	adminConn      *pgx.Conn       // to another database of the server; holds the lock that shows that the rehearsal lives
 	connectOptions connect.Options // of adminConn
 	name           string
-	missingLocale  string // see Trace
+	missingLocale  string // of the real database, if this one has another
 }
 
 func newID() string { return strings.ToLower(rand.Text()[:12]) }

@@ -264,13 +264,18 @@ func serverReadError(err error) error {
 	return ensureMessage(err, "The rehearsal server did not answer.", "See dbbot's log.")
 }
 
-// describe says for people where the scratch database is.
-func (s *scratchServer) describe() string {
+// describeCopy says where the scratch database is, and whether it has the rows of a template.
+func (s *scratchServer) describeCopy() Copy {
+	c := Copy{Server: "the server " + ops.PrintableName(s.adminConn.Config().Host), Version: s.version}
 	if s.isRealServer {
-		return "the same server"
+		c.Place = LiveServer
+		c.Server = "the same server"
+	} else if s.isTemporary {
+		c.Place = TemporaryServer
+		c.Server = "a temporary server"
 	}
-	if s.isTemporary {
-		return "a temporary server"
+	if s.templateDatabase != "" {
+		c.Rows = AllRows
 	}
-	return "the server " + ops.PrintableName(s.adminConn.Config().Host)
+	return c
 }

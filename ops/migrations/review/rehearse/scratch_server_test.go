@@ -27,7 +27,8 @@ func checkRehearsalOnBranch(t *testing.T, branch *privateserver.Cluster) {
 	o := Options{Alias: "orders", URL: ops.Secret(url), ScratchServerURL: ops.Secret(branch.URL("shop"))}
 	const backfill = "UPDATE orders SET note = 'y' WHERE id > 0; DO $$ BEGIN IF (SELECT count(*) FROM orders) <> 500 THEN RAISE 'rows'; END IF; END $$"
 	got := rehearseFiles(t, o, backfill)
-	if !got.HasRows || got.Failure != nil || got.Server != "the server 127.0.0.1" || len(got.Missing) > 0 || formatTracedLocks(got)[0] != "public.orders RowExclusive scan" {
+	if !got.Copy.HasRows() || got.Failure != nil || got.Copy.Server != "the server 127.0.0.1" ||
+		len(got.listMissing()) > 0 || formatTracedLocks(got)[0] != "public.orders RowExclusive scan" {
 		t.Errorf("got %+v %q, want a scan of the branch's rows", got, formatTracedLocks(got))
 	}
 	if n := clustertest.QueryText(t, branch.URL("shop"), "SELECT count(*)::text FROM orders WHERE note = 'y'"); n != "0" {
@@ -36,20 +37,23 @@ func checkRehearsalOnBranch(t *testing.T, branch *privateserver.Cluster) {
 
 	busy := clustertest.Connect(t, branch.URL("shop"))
 	got = rehearseFiles(t, o, backfill)
-	if got.HasRows || len(got.Missing) != 1 || got.Missing[0] != "the rows of rehearsal_url, because its database is in use or belongs to another role" {
+	if got.Copy.HasRows() || len(got.listMissing()) != 1 ||
+		got.listMissing()[0] != "the rows of rehearsal_url, because its database is in use or belongs to another role" {
 		t.Errorf("in use: %+v, want no rows, and the reason", got)
 	}
-	if got.Failure != nil || !strings.HasPrefix(got.StopReason, "The copy has no rows, and the file needs those of orders.") {
+	if got.Failure != nil ||
+		!strings.HasPrefix(got.stopText(), "The copy has no rows, and the file needs those of orders.") {
 		t.Errorf("without rows: %+v, want the file not tried", got)
 	}
 	got = rehearseFiles(t, o, "DO $$ BEGIN RAISE 'rows'; END $$")
-	if got.Failure == nil || got.Failure.Certain || got.Failure.Doubt != "The scratch database has no rows, and the statement may need some." {
+	if got.Failure == nil || got.Failure.Certain ||
+		got.Failure.Doubt.String() != "The scratch database has no rows, and the statement may need some." {
 		t.Errorf("without rows: %+v, want an uncertain failure", got.Failure)
 	}
 	_ = busy.Close(t.Context())
 
 	clustertest.Exec(t, branch.URL("shop"), "ALTER TABLE orders ADD old int")
-	if got = rehearseFiles(t, o, backfill); got.HasRows || len(got.Missing) > 0 {
+	if got = rehearseFiles(t, o, backfill); got.Copy.HasRows() || len(got.listMissing()) > 0 {
 		t.Errorf("with another schema: got %+v, want no rows", got)
 	}
 	if left := listScratchDatabases(t, branch.URL("postgres")); len(left) > 0 {
@@ -64,7 +68,7 @@ func checkRehearsalWithOtherRoles(t *testing.T, other *privateserver.Cluster) {
 	clustertest.Exec(t, url, "CREATE ROLE app; GRANT SELECT ON orders TO app; CREATE EXTENSION pg_trgm; CREATE INDEX ON customers USING gin (name gin_trgm_ops)")
 	away := Options{Alias: "orders", URL: ops.Secret(url), ScratchServerURL: sameServerOptions(t, other.URL("postgres")).SameServerURL}
 	got := rehearseFiles(t, away, "GRANT SELECT ON customers TO app")
-	if got.Failure != nil || !strings.HasPrefix(got.StopReason, "The copy lacks app, which the real database has.") {
+	if got.Failure != nil || !strings.HasPrefix(got.stopText(), "The copy lacks app, which the real database has.") {
 		t.Errorf("role that dbbot may not create: got %+v %+v, want that the file was not tried", got, got.Failure)
 	}
 	if got := rehearseFiles(t, away, "SELECT 1"); got.Comparison == nil || strings.Join(got.Comparison.UntriedRoles, " ") != "app" {
@@ -74,13 +78,15 @@ func checkRehearsalWithOtherRoles(t *testing.T, other *privateserver.Cluster) {
 		t.Errorf("role that exists nowhere: got %+v, want a certain failure", got)
 	}
 	got = rehearseFiles(t, away, "CREATE ROLE fresh", "GRANT SELECT ON customers TO fresh")
-	if got.Failure != nil || got.Steps[0].RefusalReason == "" || !strings.HasPrefix(got.StopReason, "An earlier file was not rehearsed") {
+	if got.Failure != nil || got.Steps[0].Gap.String() == "" ||
+		!strings.HasPrefix(got.stopText(), "An earlier file was not rehearsed") {
 		t.Errorf("after a skipped file: got %+v, want that the next file was not tried", got)
 	}
 
 	clustertest.Exec(t, other.URL("postgres"), "ALTER ROLE keeper CREATEROLE")
 	clustertest.Exec(t, url, "CREATE ROLE worker IN ROLE app; CREATE ROLE web; CREATE ROLE unused")
-	if got := rehearseFiles(t, away, "GRANT SELECT ON customers TO app, web"); got.Failure != nil || got.StopReason != "" || len(got.Missing) > 0 {
+	if got := rehearseFiles(t, away, "GRANT SELECT ON customers TO app, web"); got.Failure != nil ||
+		got.stopText() != "" || len(got.listMissing()) > 0 {
 		t.Errorf("roles that dbbot may create: got %+v %+v, want success", got, got.Failure)
 	}
 	const createdSQL = `SELECT string_agg(concat_ws(' ', rolname, rolcanlogin, pg_has_role(oid, 'app', 'USAGE')), ', ' ORDER BY rolname)
@@ -88,8 +94,9 @@ func checkRehearsalWithOtherRoles(t *testing.T, other *privateserver.Cluster) {
 	if got, want := clustertest.QueryText(t, other.URL("postgres"), createdSQL), "app f t, web f f, worker f t"; got != want {
 		t.Errorf("created roles = %s, want %s", got, want)
 	}
-	if got := rehearseFiles(t, sameServerOptions(t, url), "GRANT SELECT ON customers TO app"); got.Failure != nil || got.RefusalReason != "" {
-		t.Errorf("existing role: got %+v %s, want success", got.Failure, got.RefusalReason)
+	if got := rehearseFiles(t, sameServerOptions(t, url), "GRANT SELECT ON customers TO app"); got.Failure != nil ||
+		got.refusalText() != "" {
+		t.Errorf("existing role: got %+v %s, want success", got.Failure, got.refusalText())
 	}
 }
 
@@ -99,13 +106,15 @@ func TestObjectsMissingInScratchDatabaseAreListed(t *testing.T) {
 	url := newShopDatabase(t)
 	clustertest.Exec(t, url, "CREATE EXTENSION pg_stat_statements", "CREATE EXTENSION dblink", "CREATE VIEW slow AS SELECT query FROM pg_stat_statements", "CREATE FUNCTION far() RETURNS text LANGUAGE sql AS $$ SELECT 'dblink' $$")
 	got := rehearseFiles(t, sameServerOptions(t, url), "ALTER TABLE orders ADD x int", "ALTER TABLE nowhere ADD x int")
-	missing := strings.Join(got.Missing, "; ")
+	missing := strings.Join(got.listMissing(), "; ")
 	for _, want := range []string{"the extension pg_stat_statements", "the extension dblink", `CREATE VIEW public.slow AS (relation "public.pg_stat_statements" does not exist)`, "function far(), which acts outside the database"} {
 		if !strings.Contains(missing, want) {
 			t.Errorf("want %q among the missing objects, got %s", want, missing)
 		}
 	}
-	if got.Failure == nil || got.Failure.Certain || got.Failure.Doubt != "The scratch database lacks some objects of the real one." || len(formatTracedLocks(got)) != 1 {
+	if got.Failure == nil || got.Failure.Certain ||
+		got.Failure.Doubt.String() != "The scratch database lacks some objects of the real one." ||
+		len(formatTracedLocks(got)) != 1 {
 		t.Errorf("got %+v, want an uncertain failure after one statement", got)
 	}
 }
@@ -121,12 +130,17 @@ func TestRehearsalWorksThroughSessionPoolerButRefusesTransactionPooler(t *testin
 	} {
 		o := Options{Alias: "orders", URL: ops.Secret(through(o.URL.Reveal())), SameServerURL: ops.Secret(through(o.SameServerURL.Reveal()))}
 		got := rehearseFiles(t, o, "ALTER TABLE orders ADD COLUMN paid boolean", "SHOW lock_timeout; DO $$ BEGIN IF current_setting('lock_timeout') <> '1s' THEN RAISE 'no bound'; END IF; END $$")
-		if got.RefusalReason+got.StopReason != "" || got.Failure != nil || formatTracedLocks(got)[0] != "public.orders AccessExclusive" || len(got.Missing) > 0 {
+		if got.refusalText()+got.stopText() != "" || got.Failure != nil ||
+			formatTracedLocks(got)[0] != "public.orders AccessExclusive" || len(got.listMissing()) > 0 {
 			t.Errorf("%s: got %+v %+v, want a complete trace", name, got, got.Failure)
 		}
 	}
 	o.SameServerURL = ops.Secret(clustertest.StartPgBouncer(t, o.SameServerURL.Reveal(), "transaction"))
-	if got := rehearseFiles(t, o, "SELECT 1"); !strings.HasPrefix(got.RefusalReason, "The restore_url of the rehearsal server uses a pooler that gives each transaction another session") {
+	got := rehearseFiles(t, o, "SELECT 1")
+	if !strings.HasPrefix(
+		got.refusalText(),
+		"The restore_url of the rehearsal server uses a pooler that gives each transaction another session",
+	) {
 		t.Errorf("got %+v, want a refusal because of the pooler", got)
 	}
 	if left := listScratchDatabases(t, url); len(left) > 0 {

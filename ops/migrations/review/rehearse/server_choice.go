@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/standin"
 	"github.com/dbbot/dbbot/ops/pg/catalog/ownership"
@@ -72,7 +73,7 @@ func (r *rehearsalRun) useChosenServer(
 	case errors.Is(err, scratchserver.ErrBusy):
 		return r.recordRefusal(errNoSlot)
 	case errors.Is(err, scratchserver.ErrDiskFull):
-		return &sizeLimitError{reason: "The disk of dbbot's machine is nearly full"}
+		return gap.New(gap.DiskFull)
 	}
 	return err
 }

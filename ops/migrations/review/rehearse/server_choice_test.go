@@ -22,20 +22,20 @@ func newRehearserWithMachine(t *testing.T) *Rehearser {
 	return r
 }
 
-func summarizeOutcome(t Trace) string {
+func summarizeOutcome(t Observation) string {
 	switch {
-	case t.RefusalReason != "":
-		return "refused: " + t.RefusalReason
-	case t.SkipReason != "":
-		return "skipped: " + t.SkipReason
+	case t.refusalText() != "":
+		return "refused: " + t.refusalText()
+	case t.skipText() != "":
+		return "skipped: " + t.skipText()
 	case t.Failure != nil && t.Failure.Certain:
-		return "certain failure on " + t.Server + ": " + t.Failure.Message
+		return "certain failure on " + t.Copy.Server + ": " + t.Failure.Message
 	case t.Failure != nil:
-		return "failure on " + t.Server + ": " + t.Failure.Message
-	case t.StopReason != "":
-		return "stopped on " + t.Server + ": " + t.StopReason
+		return "failure on " + t.Copy.Server + ": " + t.Failure.Message
+	case t.stopText() != "":
+		return "stopped on " + t.Copy.Server + ": " + t.stopText()
 	}
-	return "passed on " + t.Server + " without [" + strings.Join(t.Missing, ", ") + "]"
+	return "passed on " + t.Copy.Server + " without [" + strings.Join(t.listMissing(), ", ") + "]"
 }
 
 func TestOwnerWithoutCreateDBRehearsesOnTemporaryServer(t *testing.T) {

@@ -29,8 +29,8 @@ func TestRehearsalRollsBackHiddenChangesToServerWideObjects(t *testing.T) {
 		t.Fatalf("got %+v %+v, want a step for each file and no failure", got, got.Failure)
 	}
 	for i, s := range got.Steps {
-		if i < len(hidden) != (s.RefusalReason == "It changes objects that all databases share.") {
-			t.Errorf("file %d: %q, want a refusal only for changes of shared objects", i+1, s.RefusalReason)
+		if i < len(hidden) != (s.Gap.String() == "It changes objects that all databases share.") {
+			t.Errorf("file %d: %q, want a refusal only for changes of shared objects", i+1, s.Gap.String())
 		}
 	}
 	if clustertest.QueryText(t, url, state) != before {

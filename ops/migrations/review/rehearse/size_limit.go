@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 )
 
 // The files, and the existing code that a rehearsal runs, can generate any number of rows.
@@ -29,13 +30,6 @@ const (
 	// maxFailedSizeChecks is how many checks in a row may fail, for example on a busy server.
 	maxFailedSizeChecks = 3
 )
-
-// sizeLimitError is the cause with which a limit ends a rehearsal.
-type sizeLimitError struct {
-	reason string // a sentence without its full stop
-}
-
-func (s *sizeLimitError) Error() string { return s.reason }
 
 // limitSize calls work, and cancels it if the scratch database grows too much. Nested calls share the outer limit.
 func (r *rehearsalRun) limitSize(ctx context.Context, work func(context.Context) error) error {
@@ -60,7 +54,7 @@ func (r *rehearsalRun) limitSize(ctx context.Context, work func(context.Context)
 	if err == nil {
 		return nil
 	}
-	if limit, isReached := errors.AsType[*sizeLimitError](context.Cause(workCtx)); isReached {
+	if limit, isReached := errors.AsType[*gap.Gap](context.Cause(workCtx)); isReached {
 		return limit
 	}
 	return err
@@ -79,11 +73,11 @@ func (r *rehearsalRun) watchSize(ctx, workCtx context.Context, initialBytes int6
 
 		switch {
 		case err != nil && failureCount == maxFailedSizeChecks:
-			return &sizeLimitError{reason: "The size of the scratch database could not be read"}
+			return newLimitGap(gap.UnknownGrowth, 0, r.scratchServer.isRealServer)
 		case err != nil:
 			failureCount++
 		case bytes-initialBytes > maxGrowth:
-			return &sizeLimitError{reason: "The rehearsal wrote more than " + ops.Bytes(maxGrowth).String()}
+			return newLimitGap(gap.Growth, maxGrowth, r.scratchServer.isRealServer)
 		default:
 			failureCount = 0
 		}
@@ -107,27 +101,22 @@ func (r *rehearsalRun) chooseMaxGrowth(initialBytes int64) int64 {
 	return max(maxGrowthElsewhere, 2*initialBytes)
 }
 
-// explainSizeLimit says what the limit has left untried, and how to get a higher one.
-func (r *rehearsalRun) explainSizeLimit(limit *sizeLimitError, untried string) string {
-	explanation := limit.reason + ", so dbbot did not try " + untried + "."
-	if r.scratchServer != nil && r.scratchServer.isRealServer {
-		explanation += " For a higher limit, set rehearsal_url to another server."
+// newLimitGap is the error with which a limit ends a rehearsal. It says how to get a higher one.
+func newLimitGap(kind gap.Kind, limit int64, isOnLiveServer bool) *gap.Gap {
+	reached := &gap.Gap{Kind: kind, Limit: limit}
+	if isOnLiveServer {
+		reached.Next = gap.New(gap.LiveLimit)
 	}
-	return explanation
+	return reached
 }
 
-// describeUntriedFiles is for a rehearsal that has stopped early.
-func (r *rehearsalRun) describeUntriedFiles() string {
-	begunCount := len(r.trace.Steps)
-	if begunCount == 0 {
-		return "the files"
+// addUntriedFiles completes the gap of a rehearsal that has stopped early.
+func (r *rehearsalRun) addUntriedFiles(stop *gap.Gap) *gap.Gap {
+	if begunCount := len(r.trace.Steps); begunCount > 0 {
+		stop.File = r.steps[begunCount-1].Step.Migration.Name
+		stop.LaterFiles = len(r.steps) - begunCount
 	}
-
-	untried := "the rest of " + ops.PrintableName(r.steps[begunCount-1].Step.Migration.Name)
-	if laterCount := len(r.steps) - begunCount; laterCount > 0 {
-		untried += " and " + ops.FormatCount(laterCount, "later file")
-	}
-	return untried
+	return stop
 }
 
 func (r *rehearsalRun) chooseMaxTempBytes() int64 {
@@ -161,7 +150,7 @@ func (r *rehearsalRun) limitTempFilesSQL() string {
 
 // checkTempFileLimit returns an error if a statement has failed at the rehearsal's limit. The server's own limit would
 // stop the real run too. PostgreSQL's message has the number of kB.
-func checkTempFileLimit(statementErr error, maxTempBytes int64) error {
+func checkTempFileLimit(statementErr error, maxTempBytes int64, isOnLiveServer bool) error {
 	refusal, isRefusal := errors.AsType[*pgconn.PgError](statementErr)
 	if !isRefusal || refusal.Code != pgerrcode.ConfigurationLimitExceeded {
 		return nil
@@ -169,7 +158,5 @@ func checkTempFileLimit(statementErr error, maxTempBytes int64) error {
 	if !strings.Contains(refusal.Message, fmt.Sprint(maxTempBytes>>10)) {
 		return nil
 	}
-
-	size := ops.Bytes(maxTempBytes).String()
-	return &sizeLimitError{reason: "The rehearsal needed more than " + size + " of temporary files"}
+	return newLimitGap(gap.TempFiles, maxTempBytes, isOnLiveServer)
 }

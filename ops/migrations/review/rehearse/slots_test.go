@@ -32,7 +32,7 @@ func TestProductionIsRehearsedWhileStagingUsesAllItsSlots(t *testing.T) {
 	}
 
 	trace := r.Rehearse(t.Context(), production, openLive(t, production), parseSteps("ALTER TABLE orders ADD a int"))
-	if trace.RefusalReason != "" || trace.StopReason != "" {
+	if trace.refusalText() != "" || trace.stopText() != "" {
 		t.Errorf("got %+v, want a complete rehearsal", trace)
 	}
 }

@@ -1,12 +1,14 @@
 package rehearse
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/pg/script"
 	"github.com/dbbot/dbbot/ops/pg/sqltree"
@@ -28,13 +30,11 @@ const (
 	slowFilesRetryDelay = 15 * time.Minute
 )
 
-var errFilesTooSlow = &ops.Error{Message: "The files take too long for a rehearsal."}
-
 // trySmallTables completes the trace of the schema. It is optional, so its errors only go to the trace and the log.
 func (r *rehearsalRun) trySmallTables(ctx context.Context, cacheKey string) {
 	t := &r.trace
 	failsWithAnyRows := t.stoppedAt != nil && slices.Contains(schemaErrorCodes, t.stoppedAt.Code) && !t.stoppedAt.insideFunction
-	if failsWithAnyRows || t.HasRows || t.hasRefusedStep() || t.Failure != nil && t.Failure.Certain {
+	if failsWithAnyRows || t.Copy.HasRows() || t.hasRefusedStep() || (t.Failure != nil && t.Failure.Certain) {
 		return
 	}
 	if t.Failure != nil {
@@ -53,10 +53,14 @@ func (r *rehearsalRun) trySmallTables(ctx context.Context, cacheKey string) {
 	if err != nil {
 		r.rehearser.log.Warn("rehearsal on small tables",
 			"database", r.options.Alias, "cause", DescribeWithoutValues(err))
-		t.NoRowsReason = ops.ErrorMessage(err, "The tables could not be copied. See dbbot's log.")
+		missing := newErrorGap(gap.NotCopied, err)
+		if known, isKnown := errors.AsType[*gap.Gap](err); isKnown && known.Kind != gap.SlowDump {
+			missing = &gap.Gap{Kind: known.Kind, Limit: known.Limit} // without the advice for a rehearsal that stops
+		}
+		t.Gaps.Set(gap.Rows, missing)
 	}
 
-	if t.IsSlowOnRows || errors.Is(err, errFilesTooSlow) {
+	if t.Gaps.HasKind(gap.LongLocks) || t.Gaps.HasKind(gap.SlowFiles) {
 		t.timedOutAt = time.Now()
 		r.rehearser.cacheTrace(cacheKey, t.clone())
 	}
@@ -78,13 +82,14 @@ func (r *rehearsalRun) findOrRunOnSmallTables(ctx context.Context, cacheKey stri
 	if err != nil {
 		return err
 	}
-	if cached.HasRows && cached.rowVersions == rowVersions && len(tables.omitted) == 0 {
+	if cached.Copy.HasRows() && cached.rowVersions == rowVersions && len(tables.omitted) == 0 {
 		r.trace = cached
 		return nil
 	}
 
 	if len(tables.listFilled()) == 0 && !mayUseOthers {
-		r.trace.NoRowsReason, r.trace.largeTableBytes = tables.explainOmitted(tables.keys), tables.sumLargeTables()
+		r.trace.Gaps.Set(gap.Rows, tables.findOmitted(tables.keys))
+		r.trace.largeTableBytes = tables.sumLargeTables()
 		return nil
 	}
 
@@ -102,9 +107,6 @@ func (r *rehearsalRun) findOrRunOnSmallTables(ctx context.Context, cacheKey stri
 		err := attempt.useScratchDatabase(ctx, func(ctx context.Context, _ *scratchDatabase) error {
 			return attempt.limitSize(ctx, runAndUpdate)
 		})
-		if limit, isReached := errors.AsType[*sizeLimitError](err); isReached {
-			return &ops.Error{Message: limit.reason + "."}
-		}
 		if err != nil {
 			return err
 		}
@@ -119,8 +121,8 @@ func (r *rehearsalRun) findOrRunOnSmallTables(ctx context.Context, cacheKey stri
 				r.trace.Comparison.Findings = slices.Concat(r.trace.Comparison.Findings, failedUpdates)
 			}
 			r.adoptResultOnRows(ctx, attempt, next)
-			r.trace.UntriedUpdates = attempt.trace.UntriedUpdates
-			if r.trace.HasRows {
+			r.trace.addDetail(gap.UntriedUpdates, attempt.trace.Gaps.ListObjects(gap.UntriedUpdates)...)
+			if r.trace.Copy.HasRows() {
 				r.trace.usedTables, r.trace.rowVersions = next.keys, rowVersions
 				r.rehearser.cacheTrace(cacheKey, r.trace.clone())
 			}
@@ -131,7 +133,7 @@ func (r *rehearsalRun) findOrRunOnSmallTables(ctx context.Context, cacheKey stri
 			return err
 		}
 	}
-	return &ops.Error{Message: "Triggers, functions or foreign keys lead to too many other tables."}
+	return gap.New(gap.ManyTables)
 }
 
 // newAttempt returns a run in a new scratch database, from the same dump.
@@ -139,7 +141,7 @@ func (r *rehearsalRun) newAttempt(steps []lint.ParsedStep) *rehearsalRun {
 	return &rehearsalRun{
 		rehearser: r.rehearser, options: r.options, steps: steps, real: r.real, workload: r.workload,
 		id: newID(), startedAt: r.startedAt, timeout: r.timeout,
-		trace: Trace{dump: r.trace.dump, unreadViews: r.trace.unreadViews},
+		trace: record{dump: r.trace.dump, unreadViews: r.trace.unreadViews},
 	}
 }
 
@@ -149,7 +151,7 @@ func (r *rehearsalRun) runFilesOnSmallTables(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	runner, err := r.newFileRunner(ctx, &r.trace)
+	runner, err := r.newFileRunner(ctx, &r.trace.Observation)
 	if err != nil {
 		return err
 	}
@@ -169,9 +171,9 @@ func (r *rehearsalRun) runFilesOnSmallTables(ctx context.Context) error {
 	case err != nil && filesCtx.Err() != nil && !errors.Is(ctx.Err(), context.Canceled):
 		// Batches and CONCURRENTLY may take long, and block nobody. The limit of all attempts says nothing about locks.
 		if runner.hasFailedOutsideTransaction || ctx.Err() != nil {
-			return errFilesTooSlow
+			return gap.New(gap.SlowFiles)
 		}
-		r.trace.IsSlowOnRows = true
+		r.trace.Gaps.Set(gap.Rows, &gap.Gap{Kind: gap.LongLocks, Duration: MaxTimeOnSmallTables})
 		return nil
 	case err != nil:
 		return &ops.Error{Message: "The files were interrupted. See dbbot's log.", Cause: err}
@@ -191,30 +193,37 @@ func (r *rehearsalRun) runFilesOnSmallTables(ctx context.Context) error {
 // adoptResultOnRows ignores a result that may come from something that the copy lacked.
 func (r *rehearsalRun) adoptResultOnRows(ctx context.Context, attempt *rehearsalRun, tables *selectedTables) {
 	t, onRows := &r.trace, &attempt.trace
-	t.IsSlowOnRows, t.Took = onRows.IsSlowOnRows, time.Since(r.startedAt)
-	t.NoRowsReason, t.largeTableBytes = tables.explainOmitted(tables.keys), tables.sumLargeTables()
+	t.Took = time.Since(r.startedAt)
+	t.largeTableBytes = tables.sumLargeTables()
+	t.Gaps.Set(gap.Rows, cmp.Or(onRows.Gaps.FindKind(gap.LongLocks), tables.findOmitted(tables.keys)))
 
 	switch f := onRows.Failure; {
-	case t.IsSlowOnRows, len(attempt.smallTables.listFilled()) == 0:
+	case t.Gaps.HasKind(gap.LongLocks), len(attempt.smallTables.listFilled()) == 0:
 	case onRows.hasRefusedStep():
-		t.NoRowsReason = "With rows, a file changes objects that all databases share."
-	case f != nil && tables.explainOmitted(attempt.readTables) == "":
-		t.NoRowsReason = f.findCauseInCopy(attempt.collectConditions(onRows))
-		if t.NoRowsReason == "" {
-			t.Failure, t.StopReason = r.removeValues(*f), ""
+		t.Gaps.Set(gap.Rows, gap.New(gap.ChangesSharedOnRows))
+	case f != nil && tables.findOmitted(attempt.readTables) == nil:
+		cause := f.findCauseInCopy(attempt.collectConditions(onRows))
+		t.Gaps.Set(gap.Rows, nil)
+		switch {
+		case cause == nil:
+			t.Failure = r.removeValues(*f)
+			t.Gaps.Set(gap.Stopped, nil)
+		case cause.Kind == gap.LessMemory:
+			cause.Next = &gap.Gap{Kind: gap.FailedOnRows, Message: r.removeValues(*f).Message}
+			t.Gaps.Set(gap.Stopped, cause)
+		default:
+			t.Gaps.Set(gap.Rows, cause)
 		}
-		if attempt.isAtOwnMemoryLimit(f) {
-			t.StopReason = t.NoRowsReason + " PostgreSQL says: " + r.removeValues(*f).Message + "."
-			t.NoRowsReason = ""
-		}
-	case t.NoRowsReason == "":
+	case !t.Gaps.Has(gap.Rows):
 		if t.stoppedAt != nil {
-			r.compareWithoutRowChanges(ctx, onRows.Changes)
+			r.compareWithoutRowChanges(ctx, onRows.Schema.Changes)
 		}
-		t.Steps, t.roundTrip = onRows.Steps, onRows.roundTrip
+		t.Steps = onRows.Steps
 		t.Effects = onRows.Effects
-		t.Failure, t.StopReason = nil, ""
-		t.HasRows, t.HasPassedOnLiveRows = true, true
+		t.Failure = nil
+		t.Copy.Rows = SmallTables
+		t.Copy.roundTrip = onRows.Copy.roundTrip
+		t.Gaps.Set(gap.Stopped, nil)
 	}
 }
 
@@ -234,8 +243,8 @@ func (r *rehearsalRun) compareWithoutRowChanges(ctx context.Context, changesOnRo
 
 	attempt := r.newAttempt(steps)
 	err := attempt.useScratchDatabase(ctx, attempt.runFiles)
-	if err != nil || attempt.trace.Comparison == nil || !slices.Equal(attempt.trace.Changes, changesOnRows) {
-		r.trace.UncomparedReason = "The files need rows to change the schema, so dbbot could not check the application afterwards."
+	if err != nil || attempt.trace.Comparison == nil || !slices.Equal(attempt.trace.Schema.Changes, changesOnRows) {
+		r.trace.Gaps.Set(gap.Comparison, gap.New(gap.SchemaNeedsRows))
 		return
 	}
 	r.trace = attempt.trace

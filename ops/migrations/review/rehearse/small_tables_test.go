@@ -11,6 +11,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup/restore/dbserver"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/pg/connect"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
@@ -77,7 +78,7 @@ func newSmallShop(t *testing.T) *smallShop {
 }
 
 // rehearse fails the test if a value of a row reaches the trace or the log.
-func (s *smallShop) rehearse(t *testing.T, sql string) Trace {
+func (s *smallShop) rehearse(t *testing.T, sql string) Observation {
 	t.Helper()
 	trace := rehearseSteps(t, s.rehearser, s.options, parseSteps(sql))
 	s.rehearser.running.Wait()
@@ -93,11 +94,11 @@ func (s *smallShop) rehearse(t *testing.T, sql string) Trace {
 func (s *smallShop) expect(t *testing.T, sql, want string) {
 	t.Helper()
 	trace := s.rehearse(t, sql)
-	got := trace.RefusalReason + trace.StopReason + trace.UncomparedReason + trace.NoRowsReason
+	got := trace.refusalText() + trace.stopText() + trace.uncomparedText() + trace.noRowsText()
 	switch {
 	case trace.Failure != nil && trace.Failure.IsOnLiveRows:
 		got += trace.Failure.Message
-	case trace.HasPassedOnLiveRows && trace.Comparison != nil:
+	case trace.HasPassedOnLiveRows() && trace.Comparison != nil:
 		got += "passes"
 	case got == "" && trace.Failure == nil:
 		got = "needs no rows"
@@ -196,7 +197,8 @@ func TestResultOnSmallTablesIsReusedOnlyWhileRowsAreTheSame(t *testing.T) {
 	s.expect(t, sql, "division by zero")
 
 	clustertest.Exec(t, s.superuserURL, "UPDATE events SET amount = 1")
-	if first, second := s.rehearse(t, sql), s.rehearse(t, sql); !first.HasRows || first.Took != second.Took {
+	first := s.rehearse(t, sql)
+	if second := s.rehearse(t, sql); !first.Copy.HasRows() || first.Took != second.Took {
 		t.Errorf("got %+v and %+v, want the same success twice", first, second)
 	}
 
@@ -212,13 +214,15 @@ func TestSlowFilesOnSmallTablesAreStopped(t *testing.T) {
 	t.Parallel()
 	s := newSmallShop(t)
 	s.rehearser.maxTimeOnSmallTables = 100 * time.Millisecond
-	if got := s.rehearse(t, "SELECT pg_sleep(600) FROM rates"); !got.IsSlowOnRows || got.HasRows || got.Comparison == nil {
+	if got := s.rehearse(t, "SELECT pg_sleep(600) FROM rates"); !got.Gaps.HasKind(gap.LongLocks) ||
+		got.Copy.HasRows() || got.Comparison == nil {
 		t.Errorf("got %+v, want slow files, and the comparison of the schema", got)
 	}
 
 	s.rehearser.maxTimeOnSmallTables = 5 * time.Second
 	const batches = "DO $$ BEGIN WHILE EXISTS (SELECT FROM rates) LOOP COMMIT; PERFORM pg_sleep(600); END LOOP; END $$"
-	if got := s.rehearse(t, batches); got.IsSlowOnRows || !strings.Contains(got.NoRowsReason, "too long") {
+	if got := s.rehearse(t, batches); got.Gaps.HasKind(gap.LongLocks) ||
+		!strings.Contains(got.noRowsText(), "too long") {
 		t.Errorf("got %+v, want untried files that hold no long lock", got)
 	}
 }
@@ -232,7 +236,7 @@ func TestSlowFilesAreTriedAgainOnlyAfterDelayOrChange(t *testing.T) {
 
 	s.rehearser.maxTimeOnSmallTables = MaxTimeOnSmallTables
 	clustertest.Exec(t, s.superuserURL, "UPDATE events SET amount = 0")
-	if got := s.rehearse(t, sql); !got.IsSlowOnRows {
+	if got := s.rehearse(t, sql); !got.Gaps.HasKind(gap.LongLocks) {
 		t.Errorf("got %+v, want the first result, although the application has written rows", got)
 	}
 	s.expect(t, sql+" LIMIT 1", "passes")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/review/compare"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/standin"
 	"github.com/dbbot/dbbot/ops/migrations/snapshot"
@@ -19,17 +20,15 @@ import (
 	"github.com/dbbot/dbbot/ops/pg/script"
 )
 
-// errRealExtension means that a file has created what a stand-in should replace, although its text did not show that.
-var errRealExtension = errors.New("the file has created an extension that acts outside the database")
-
-// queueExtensionCheck makes the batch fail with errRealExtension.
+// queueExtensionCheck makes the batch fail if a file has created what a stand-in should replace, although its text did
+// not show that.
 func queueExtensionCheck(batch *pgx.Batch) {
 	batch.Queue("SELECT EXISTS (" + standin.RealFunctionsSQL + ")").QueryRow(func(row pgx.Row) error {
 		var exists bool
 		if err := row.Scan(&exists); err != nil || !exists {
 			return err
 		}
-		return errRealExtension
+		return gap.New(gap.RealExtension)
 	})
 }
 
@@ -90,8 +89,9 @@ func (r *rehearsalRun) replaceMember(objects snapshot.Schema, member standin.Mem
 	objects[extension.Key()] = extension
 
 	r.standInMembers = append(r.standInMembers, member.Name)
-	r.trace.StandIns = slices.Compact(slices.Sorted(slices.Values(append(r.trace.StandIns, member.Extension))))
-	r.missing.extensions = subtractNames(r.missing.extensions, r.trace.StandIns)
+	standIns := ops.SortedUnique(slices.Concat(r.trace.Gaps.ListObjects(gap.StandIns), []string{member.Extension}))
+	r.trace.addDetail(gap.StandIns, standIns...)
+	r.missing.extensions = subtractNames(r.missing.extensions, standIns)
 }
 
 func (r *rehearsalRun) readSchema(ctx context.Context) (snapshot.Schema, error) {
@@ -121,7 +121,7 @@ func (f *fileRunner) buildStandInSQL(step lint.ParsedStep) string {
 
 // execStatement runs a statement of a file. What it does with an extension happens to the stand-in.
 func (f *fileRunner) execStatement(ctx context.Context, s script.Statement) error {
-	if f.findMissingExtension(s) != "" { // missingExtensionReason allows only statements that change nothing
+	if f.findMissingExtension(s) != "" { // findNeededExtension allows only statements that change nothing
 		return nil
 	}
 
@@ -143,16 +143,15 @@ func (f *fileRunner) findMissingExtension(s script.Statement) string {
 	return name
 }
 
-// missingExtensionReason returns a sentence if the file changes an extension that only the real database has.
-// Otherwise it returns "".
-func (f *fileRunner) missingExtensionReason(step lint.ParsedStep) string {
+// findNeededExtension returns nil unless the file changes an extension that only the real database has.
+func (f *fileRunner) findNeededExtension(step lint.ParsedStep) *gap.Gap {
 	for _, s := range step.Script.Statements {
 		changesNothing := s.Node.GetCreateExtensionStmt().GetIfNotExists() || s.Node.GetCommentStmt() != nil
 		if name := f.findMissingExtension(s); name != "" && !changesNothing {
-			return "It needs the extension " + ops.PrintableName(name) + ", which the scratch database lacks."
+			return gap.New(gap.NeedsExtension, name)
 		}
 	}
-	return ""
+	return nil
 }
 
 func (r *rehearsalRun) countHTTPRequest(_ *pgconn.PgConn, notice *pgconn.Notice) {

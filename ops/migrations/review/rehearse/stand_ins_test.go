@@ -11,6 +11,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup/restore/dbserver"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/hosted"
@@ -86,10 +87,10 @@ func startSendingServer(t *testing.T) (hosted.Server, *atomic.Int64) {
 }
 
 // summarizeTrace returns all that a trace objects to, or "passed".
-func summarizeTrace(trace Trace) string {
-	parts := []string{trace.RefusalReason, trace.StopReason, trace.UncomparedReason, trace.NoRowsReason}
+func summarizeTrace(trace Observation) string {
+	parts := []string{trace.refusalText(), trace.stopText(), trace.uncomparedText(), trace.noRowsText()}
 	for _, step := range trace.Steps {
-		parts = append(parts, step.RefusalReason)
+		parts = append(parts, step.Gap.String())
 	}
 	if trace.Failure != nil {
 		parts = append(parts, "fails: "+trace.Failure.Message)
@@ -162,7 +163,7 @@ func TestFilesCreateOnlyStandIns(t *testing.T) {
 		CREATE EXTENSION pg_net; EXECUTE 'create extension if not exists "pg_cron"';
 		ASSERT EXISTS (SELECT FROM pg_catalog.pg_extension WHERE extname = 'pg_cron');
 		PERFORM net.http_post('a'); END $$`)
-	if changes := fmt.Sprint(got.Changes); changes != "[{new extension pg_cron} {new extension pg_net}]" {
+	if changes := fmt.Sprint(got.Schema.Changes); changes != "[{new extension pg_cron} {new extension pg_net}]" {
 		t.Errorf("got the changes %s (%s), want two extensions", changes, summarizeTrace(got))
 	}
 	if count := requests.Load(); count != 0 {
@@ -190,7 +191,9 @@ func TestCopyOfWholeDatabaseGetsStandIns(t *testing.T) {
 	options := newOptionsWithRows(live.OwnerURL())
 	options.ScratchServerURL = ops.Secret(other.SuperuserURL())
 	got := rehearseFiles(t, options, updateNotesSQL)
-	if summarizeTrace(got) != "passed" || got.HasPassedOnLiveRows || len(got.StandIns) != 3 || requests.Load() != 0 {
-		t.Errorf("got %s, the stand-ins %q and %d requests", summarizeTrace(got), got.StandIns, requests.Load())
+	if summarizeTrace(got) != "passed" || got.HasPassedOnLiveRows() || len(got.Gaps.ListObjects(gap.StandIns)) != 3 ||
+		requests.Load() != 0 {
+		t.Errorf("got %s, the stand-ins %q and %d requests",
+			summarizeTrace(got), got.Gaps.ListObjects(gap.StandIns), requests.Load())
 	}
 }

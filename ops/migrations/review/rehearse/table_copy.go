@@ -3,13 +3,13 @@ package rehearse
 import (
 	"context"
 	_ "embed"
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/pg/archive"
@@ -144,16 +144,17 @@ func (s *selectedTables) sumLargeTables() (bytes int64) {
 	return bytes + s.bytes
 }
 
-// explainOmitted returns a sentence if one of these tables lacks its rows, otherwise "".
-func (s *selectedTables) explainOmitted(keys []string) string {
+// findOmitted returns nil unless one of these tables lacks its rows.
+func (s *selectedTables) findOmitted(keys []string) *gap.Gap {
 	t, isOmitted := ops.Find(s.omitted, func(t liveTable) bool { return slices.Contains(keys, t.Key) })
+	name := schema.DisplayName(t.Key)
 	switch {
 	case !isOmitted:
-		return ""
+		return nil
 	case !t.IsReadable:
-		return "Row security or a missing right hides rows of " + schema.DisplayName(t.Key) + " from the role of the migrations."
+		return gap.New(gap.HiddenRows, name)
 	}
-	return fmt.Sprintf("%s has %s, and dbbot copies up to %s in total.", schema.DisplayName(t.Key), ops.Bytes(t.Bytes), ops.Bytes(maxSmallTableBytes))
+	return &gap.Gap{Kind: gap.LargeTable, Objects: []string{name}, Bytes: t.Bytes, Limit: maxSmallTableBytes}
 }
 
 // refreshViews fills the selected materialized views, which COPY cannot write. Their sources then count as used.

@@ -5,14 +5,10 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrations/reverse"
-	"github.com/dbbot/dbbot/ops/migrations/review/compare"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrations/snapshot"
@@ -230,21 +226,6 @@ func readSchemaAndClearSearchPath(ctx context.Context, c *pgx.Conn) (snapshot.Sc
 // unreportedKinds are kinds of objects whose changes are only a part of other changes.
 var unreportedKinds = []string{"version", "order of columns", "parent of", "enum value"}
 
-type Change struct {
-	Action Action
-	Kind   string // "column"
-	Name   string // "orders.note", with the schema unless that is public
-}
-
-// Action says how an object changed.
-type Action string
-
-const (
-	Added   Action = "new"
-	Removed Action = "dropped"
-	Altered Action = "changed"
-)
-
 // maxChanges limits the listed changes. People judge a larger plan by its files.
 const maxChanges = 500
 
@@ -266,134 +247,4 @@ func compareSchemas(before, after snapshot.Schema) []Change {
 		return cmp.Or(cmp.Compare(a.Action, b.Action), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name))
 	})
 	return changes[:min(len(changes), maxChanges)]
-}
-
-// Trace is what a rehearsal has found out.
-type Trace struct {
-	Steps   []Step   // those that have begun, in the order of the plan
-	Failure *Failure // the statement that ended the rehearsal; nil if none failed
-	// If the trace is incomplete, one of these says why. The reasons are sentences.
-	RefusalReason string // nothing was rehearsed
-	StopReason    string // it was interrupted, or the files need something that the copy lacks
-	SkipReason    string // replaces RefusalReason if nobody has configured the rehearsal, so it changes no exit code
-
-	WasInterrupted bool // dbbot is stopping, so another process must repeat the rehearsal
-
-	Server           string                   // of the scratch database: "the server of orders", "the server of rehearsal_url"
-	HasRows          bool                     // the scratch database had rows: those of rehearsal_url, of small tables or, for RehearseOnRows, those of RowsAt
-	RowsAt           time.Time                // when the real database had these rows; zero if unknown
-	Version          int                      // of that server, such as 150018
-	Missing          []string                 // what the scratch database lacked, for people
-	StandIns         []string                 // the extensions that it had only as stand-ins
-	MeasuredWaits    map[string]time.Duration // how long the application's own statements waited in RehearseOnRows, by table without its schema
-	UnmeasuredReason string                   // a sentence if none of them could run
-
-	// These are only set if dbbot may copy small tables and the files use rows.
-	HasPassedOnLiveRows bool   // the files have succeeded on a copy of all rows that they use
-	IsSlowOnRows        bool   // they took longer than MaxTimeOnSmallTables there
-	NoRowsReason        string // a sentence that says why they were not tried on rows
-
-	OmittedTables string // names the tables whose rows were not tried, because the backup leaves them out
-
-	Effects *lint.Effects // on the copied rows; nil unless the files have passed, and dbbot could compare the rows
-
-	UntriedUpdates []string // tables with a new trigger or check, in which a limit stopped the update of all rows
-
-	MissingLocale string // of the real database, if the scratch database had another one
-
-	IsOnTemporaryServer bool
-	IsOnRealServer      bool
-	HadRealRights       bool // the files ran as the real role, and all objects had their owners and privileges
-
-	Comparison       *compare.Report // what the files change for the application; nil unless all of them succeeded
-	UncomparedReason string          // a sentence if they succeeded and Comparison is nil
-	LacksDefinitions bool            // the files replace definitions, and Comparison does not have them
-
-	Took    time.Duration // includes the creation of the database
-	Changes []Change      // made to the schema by all files together; empty if a file was not applied
-
-	ChangedColumns map[string]bool // see snapshot.CompareColumns; nil if a file was not applied
-	KeptColumns    map[string]bool // see snapshot.FindKeptColumns
-
-	Reverses      reverse.Set    // empty unless Options.PreparesReverses is set, and all files have passed
-	reversedFiles []reverse.File // for the proof on rows; may be nil
-
-	largeTableBytes int64 // of the tables that the files use, if they were too large for a fresh copy
-
-	scannedTables []string // keys of the tables whose rows the files have read
-
-	roundTrip time.Duration // the shortest time in which the scratch database has answered
-
-	stoppedAt   *Failure  // like Failure, but also if its cause is in the copy
-	usedTables  []string  // keys of the tables that the files have scanned or written
-	rowVersions string    // of these tables, with HasPassedOnLiveRows
-	timedOutAt  time.Time // when the files reached their time limit on small tables
-	unreadViews []string  // names of the materialized views that need no refresh
-	dump        []byte    // of the schema, for further scratch databases; may be nil
-}
-
-// Step is the trace of one file.
-type Step struct {
-	RefusalReason string // a sentence; later files were rehearsed anyway
-	Statements    []Statement
-	WholeFile     *Statement // the trace of a file that could not be parsed
-}
-
-// Statement is the trace of one statement.
-type Statement struct {
-	Traced bool // Trace is valid; otherwise the statement's effects could not be observed, and the linter uses its rules
-	Trace  lint.StatementTrace
-	Took   time.Duration
-}
-
-type Failure struct {
-	Step      int
-	Statement int // index in the file; the number of statements if the COMMIT failed; -1 for the file as a whole
-	Line      int // 0 if unknown
-	Column    int
-	Code      string // SQLSTATE
-	Message   string // PostgreSQL's, without row values
-	Hint      string
-	Certain   bool   // the statement would fail in the real database, too
-	Doubt     string // a sentence that says why it might not; empty if Certain
-
-	IsOnLiveRows  bool // it failed on a copy of small tables
-	DependsOnRows bool // such a copy may give another result in the next plan
-
-	Rows *OffendingRows // the rows that the statement conflicts with, if RehearseOnRows has found them
-
-	serverError    *pgconn.PgError // may have row values
-	columnName     string          // of the column that PostgreSQL names; may be empty
-	insideFunction bool            // it failed in a function or a DO block
-
-	neededTables []string // names of the tables in which the statement may have missed a row
-	isOfWrite    bool     // the statement may write rows
-	absentData   string   // see findAbsentData
-}
-
-// StatementAt returns the trace of a statement. It returns false if the linter must use its rules instead.
-func (t *Trace) StatementAt(stepIndex, statementIndex int) (_ Statement, isTraced bool) {
-	if t == nil || stepIndex >= len(t.Steps) || statementIndex >= len(t.Steps[stepIndex].Statements) {
-		return Statement{}, false
-	}
-	s := t.Steps[stepIndex].Statements[statementIndex]
-	return s, s.Traced
-}
-
-// clone returns a copy in which the failure and the usage of the live statements can change.
-func (t *Trace) clone() Trace {
-	c := *t
-	if t.Failure != nil {
-		c.Failure = new(*t.Failure)
-	}
-	if t.Comparison != nil {
-		c.Comparison = new(*t.Comparison)
-	}
-	return c
-}
-
-func (t *Trace) allStepsPassed() bool { return t.Failure == nil && !t.hasRefusedStep() }
-
-func (t *Trace) hasRefusedStep() bool {
-	return slices.ContainsFunc(t.Steps, func(s Step) bool { return s.RefusalReason != "" })
 }

@@ -2,11 +2,10 @@ package rehearse
 
 import (
 	"context"
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/snapshot"
 )
@@ -24,22 +23,23 @@ func (r *rehearsalRun) finishWaitingSteps(ctx context.Context) (snapshot.Schema,
 }
 
 // RemoveWaitingSteps leaves the trace of the steps after them. If a waiting step has not run, a failure says nothing about these.
-func (t *Trace) RemoveWaitingSteps(waiting []lint.ParsedStep) {
-	stopAt := func(step int, outcome string) {
-		name := ops.PrintableName(waiting[step].Step.Migration.Name)
-		t.Failure, t.StopReason = nil, fmt.Sprintf("The earlier migration %s %s", name, outcome)
+func (o *Observation) RemoveWaitingSteps(waiting []lint.ParsedStep) {
+	stopAt := func(step int, stop *gap.Gap) {
+		stop.File = waiting[step].Step.Migration.Name
+		o.Failure = nil
+		o.Gaps.Set(gap.Stopped, stop)
 	}
 
-	begunCount := min(len(waiting), len(t.Steps))
-	refused := slices.IndexFunc(t.Steps[:begunCount], func(s Step) bool { return s.RefusalReason != "" })
+	begunCount := min(len(waiting), len(o.Steps))
+	skipped := slices.IndexFunc(o.Steps[:begunCount], Step.WasSkipped)
 	switch {
-	case refused >= 0:
-		stopAt(refused, "was not rehearsed. "+t.Steps[refused].RefusalReason)
-	case t.Failure != nil && t.Failure.Step < len(waiting):
-		stopAt(t.Failure.Step, "failed in the rehearsal: "+strings.TrimSuffix(t.Failure.Message, ".")+".")
-	case t.Failure != nil:
-		t.Failure = new(*t.Failure)
-		t.Failure.Step -= len(waiting)
+	case skipped >= 0:
+		stopAt(skipped, &gap.Gap{Kind: gap.WaitingSkipped, Next: o.Steps[skipped].Gap})
+	case o.Failure != nil && o.Failure.Step < len(waiting):
+		stopAt(o.Failure.Step, &gap.Gap{Kind: gap.WaitingFailed, Message: o.Failure.Message})
+	case o.Failure != nil:
+		o.Failure = new(*o.Failure)
+		o.Failure.Step -= len(waiting)
 	}
-	t.Steps = t.Steps[begunCount:]
+	o.Steps = o.Steps[begunCount:]
 }

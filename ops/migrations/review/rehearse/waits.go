@@ -23,10 +23,10 @@ const minRowLockWait = time.Second
 
 // TableWaits returns the longest wait for each table, the longest first. A transaction keeps its locks until it ends, so the statements after
 // the one that took the lock count, too. Where the application's own statements ran at the same time, their waits count instead.
-func (t *Trace) TableWaits() (waits []TableWait) {
-	blockedReads := t.measureLocks(locking.AccessExclusive)
-	rowLockWaits := maps.Clone(t.MeasuredWaits)
-	for relation, duration := range t.measureLocks(locking.Share) {
+func (o *Observation) TableWaits() (waits []TableWait) {
+	blockedReads := o.measureLocks(locking.AccessExclusive)
+	rowLockWaits := maps.Clone(o.MeasuredWaits)
+	for relation, duration := range o.measureLocks(locking.Share) {
 		wait := TableWait{Relation: relation, Access: "writes", Duration: duration}
 		// A moment without reads, such as after a long CREATE INDEX, does not make the whole wait one of reads.
 		if blockedReads[relation] > min(duration/2, lint.MinWarningWait) {
@@ -34,7 +34,7 @@ func (t *Trace) TableWaits() (waits []TableWait) {
 		}
 		_, name := schema.SplitKey(relation)
 		delete(rowLockWaits, name)
-		if measured, isMeasured := t.MeasuredWaits[name]; isMeasured {
+		if measured, isMeasured := o.MeasuredWaits[name]; isMeasured {
 			wait.Duration = measured
 		}
 		waits = append(waits, wait)
@@ -51,9 +51,9 @@ func (t *Trace) TableWaits() (waits []TableWait) {
 }
 
 // measureLocks returns the longest time for which a transaction holds each relation in minMode or a stronger one.
-func (t *Trace) measureLocks(minMode string) map[string]time.Duration {
+func (o *Observation) measureLocks(minMode string) map[string]time.Duration {
 	longest := map[string]time.Duration{}
-	for _, step := range t.Steps {
+	for _, step := range o.Steps {
 		held := map[string]time.Duration{} // by the open transaction
 		for _, s := range step.Statements {
 			maps.DeleteFunc(held, func(key string, _ time.Duration) bool { return s.Trace.HeldModes[key] == "" })
@@ -63,7 +63,7 @@ func (t *Trace) measureLocks(minMode string) map[string]time.Duration {
 				}
 			}
 			for relation := range held {
-				held[relation] += max(0, s.Took-t.roundTrip)
+				held[relation] += max(0, s.Took-o.Copy.roundTrip)
 				longest[relation] = max(longest[relation], held[relation])
 			}
 		}
@@ -72,10 +72,10 @@ func (t *Trace) measureLocks(minMode string) map[string]time.Duration {
 }
 
 // StatementTime returns how long all statements took together, without the network.
-func (t *Trace) StatementTime() (total time.Duration) {
-	for _, step := range t.Steps {
+func (o *Observation) StatementTime() (total time.Duration) {
+	for _, step := range o.Steps {
 		for _, s := range step.Statements {
-			total += max(0, s.Took-t.roundTrip)
+			total += max(0, s.Took-o.Copy.roundTrip)
 		}
 		if step.WholeFile != nil {
 			total += step.WholeFile.Took

@@ -15,7 +15,7 @@ func TestRehearsalCountsTableAsBlockedUntilTransactionEnds(t *testing.T) {
 		trace := lint.StatementTrace{Locks: locks, HeldModes: map[string]string{"orders": held}}
 		return Statement{Took: time.Duration(seconds) * time.Second, Trace: trace}
 	}
-	trace := Trace{Steps: []Step{
+	trace := Observation{Steps: []Step{
 		{Statements: []Statement{
 			statement(1, "", locking.Lock{Relation: "orders", Mode: locking.ShareRowExclusive}),
 			statement(2, locking.ShareRowExclusive,
@@ -53,7 +53,7 @@ func TestWaitNamesReadsIfAnyLockBlocksThemForLong(t *testing.T) {
 		{"a shorter file blocks reads", [][]timedLock{{{weak, 9}}, {{strong, 8}}}, "reads and writes 9s"},
 		{"reads are blocked for a moment", [][]timedLock{{{locking.Share, 9}, {strong, 0}}}, "writes 9s"},
 	} {
-		var trace Trace
+		var trace Observation
 		for _, file := range c.files {
 			var step Step
 			held := ""

@@ -15,6 +15,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/pg/connect"
@@ -56,9 +57,12 @@ func (r *rehearsalRun) startWorkload(ctx context.Context, scratch *scratchDataba
 		running.Go(func() { w.repeat(ctx, untilStopped) })
 	}
 
-	reason := ""
 	if len(started) == 0 {
-		reason = cmp.Or(r.workload.UnreadReason, "pg_stat_statements has no statement of these tables that dbbot can repeat.")
+		unmeasured := gap.New(gap.NoWorkload)
+		if r.workload.UnreadReason != "" {
+			unmeasured.Err = &ops.Error{Message: r.workload.UnreadReason}
+		}
+		r.trace.Gaps.Add(gap.Waits, unmeasured)
 	}
 	before := runner.measureOwnTime()
 	return func() {
@@ -69,7 +73,7 @@ func (r *rehearsalRun) startWorkload(ctx context.Context, scratch *scratchDataba
 		for _, w := range started {
 			waits[w.table] = max(waits[w.table], min(w.longest-w.usual, ownTime))
 		}
-		r.trace.MeasuredWaits, r.trace.UnmeasuredReason = waits, reason
+		r.trace.MeasuredWaits = waits
 	}
 }
 

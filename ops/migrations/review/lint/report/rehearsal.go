@@ -15,7 +15,7 @@ const minReportedWait = time.Second
 
 // RehearsalFindings reports the migration that failed on a copy of the rows, and tables that would be blocked for long. Finding.File is relative
 // to the folder.
-func RehearsalFindings(trace rehearse.Trace, steps []lint.ParsedStep) (findings []Finding) {
+func RehearsalFindings(trace rehearse.Observation, steps []lint.ParsedStep) (findings []Finding) {
 	if f := trace.Failure; f != nil {
 		finding := Finding{
 			Rule: "fails-on-rows", Level: lint.Severe, File: steps[f.Step].Step.File().Path, Line: f.Line,
