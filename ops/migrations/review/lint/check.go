@@ -162,7 +162,7 @@ func (j judgedStatement) checkStatement(index int, statement script.Statement) (
 		mayOverwrite = mayOverwrite || search.mayOverwrite
 		mayFillNulls = mayFillNulls || search.mayFillNulls
 		overwritten = append(overwritten, search.columns...)
-		judged.locks = j.file.TracedOrExpectedLocks(index, executed, j.schema.Facts)
+		judged.locks = judged.findLocks()
 		for n, l := range judged.locks {
 			judged.locks[n].New = l.New || j.schema.IsCreated(l.Relation) // nobody waits for a relation that the plan creates
 		}

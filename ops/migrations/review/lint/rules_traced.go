@@ -104,6 +104,16 @@ func (p ParsedStep) countWrittenRows(index int, key string, f schema.Facts) (sum
 	return sum, isCounted
 }
 
+// findLocks uses no trace for a renamed relation, because a trace has the names from before the plan.
+func (j *judgedStatement) findLocks() []locking.Lock {
+	expected := locking.Predict(j.Statement, j.schema.Facts)
+	isMoved := func(l locking.Lock) bool { return j.schema.IsMoved(l.Relation) }
+	if j.rehearsalTrace() == nil || slices.ContainsFunc(expected, isMoved) {
+		return expected
+	}
+	return j.file.TracedOrExpectedLocks(j.index, j.Statement, j.schema.Facts)
+}
+
 // TracedOrExpectedLocks returns the locks of a statement from the rehearsal or, without a rehearsal, those that the rules
 // expect. s is the statement with this index, or a part of its DO block.
 func (p ParsedStep) TracedOrExpectedLocks(index int, s script.Statement, f schema.Facts) []locking.Lock {

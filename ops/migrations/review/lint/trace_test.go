@@ -48,6 +48,26 @@ func TestRehearsalTraceOverridesPredictedRewritesAndScans(t *testing.T) {
 	}
 }
 
+func TestTraceWithOldNameHidesNoFindingAboutRenamedTable(t *testing.T) {
+	closed := locking.Lock{Relation: "public.big", Mode: locking.AccessExclusive}
+	first := StatementTrace{Locks: []locking.Lock{closed}}
+	second := StatementTrace{
+		Locks:     []locking.Lock{{Relation: closed.Relation, Scan: true}},
+		HeldModes: map[string]string{closed.Relation: closed.Mode},
+	}
+
+	for sql, rule := range map[string]string{
+		"RENAME TO sales; ALTER TABLE sales ALTER total SET NOT NULL":                        "set-not-null-scans",
+		"RENAME TO sales; ALTER TABLE sales ADD CHECK (total > 0)":                           "check-scans",
+		"SET SCHEMA old; ALTER TABLE old.big ADD CHECK (total > 0)":                          "check-scans",
+		"RENAME TO sales; ALTER TABLE sales ADD FOREIGN KEY (customer) REFERENCES customers": "foreign-key-scans",
+	} {
+		if found := checkWithTraces("ALTER TABLE big "+sql, first, second); len(findingsOfRule(rule, found)) != 1 {
+			t.Errorf("%s: want %s, got %s", sql, rule, formatFindings(found))
+		}
+	}
+}
+
 // A rehearsal does not show a lock that the transaction already has. So the mode comes from the rules, and the rehearsal shows
 // whether the statement reads or rewrites the rows.
 func TestLocksHeldEarlierCombinePredictedModeWithTracedScan(t *testing.T) {

@@ -60,6 +60,7 @@ func (s *State) moveRelation(oldKey, newKey string) {
 	delete(s.created, oldKey)
 	s.access.set(newKey, access)
 	s.created[newKey] = isCreated
+	s.moved[newKey] = true
 	s.rowsChanged[oldKey] = true
 	s.rowsChanged[newKey] = true
 	if t, known := s.Tables[oldKey]; known {

@@ -20,6 +20,7 @@ type State struct {
 
 	changedTables map[string]tableVersion // the tables that the plan changed, as they were before it
 	created       map[string]bool         // relations, functions, types and schemas that the plan creates
+	moved         map[string]bool         // the new keys of relations that the plan has renamed or moved
 	access        accessMap
 	rowsChanged   map[string]bool   // tables whose rows the plan may have changed
 	enumLabels    map[string]string // see EnumLabelsSQL
@@ -66,6 +67,7 @@ func (s *State) forgetPlan() {
 	s.factsBeforePlan, s.access.changes = s.Facts, map[string][]AccessChange{}
 	s.created, s.newNames = map[string]bool{}, map[string]bool{}
 	s.rowsChanged, s.alteredNames = map[string]bool{}, map[string]bool{}
+	s.moved = map[string]bool{}
 	s.addsExtension, s.runsCode = false, false
 }
 
@@ -84,6 +86,9 @@ func (s *State) ResetSessionForFile() {
 
 // IsCreated reports whether the plan has created the relation, function, type or schema.
 func (s *State) IsCreated(key string) bool { return s.created[key] }
+
+// IsMoved reports whether the plan has given a relation this name.
+func (s *State) IsMoved(key string) bool { return s.moved[key] }
 
 // ExistedBeforePlan reports whether a table existed before the plan, so that others use it and it may have rows. Without facts, the
 // answer is yes.
