@@ -17,6 +17,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/report"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrations/review/livefacts"
+	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
 )
 
 type lintNewMigrationsCommand struct {
@@ -31,7 +32,8 @@ type lintNewMigrationsCommand struct {
 }
 
 func (lintNewMigrationsCommand) Help() string {
-	return `With --server, this also considers the size and the use of the tables. Without it, dbbot reads only files.
+	return `If PostgreSQL's server is installed, dbbot runs the earlier and the new files in a temporary database.
+With --server, it also considers the size and the use of the tables.
 
 To ignore a rule for one statement, write this comment above the statement:
 
@@ -110,11 +112,22 @@ func (l lintNewMigrationsCommand) lintFolder(ctx context.Context, p *terminal.Pr
 	if l.All { // each migration is checked as if it were the only new one
 		plans = slices.Collect(slices.Chunk(steps, 1))
 	}
+	if len(steps) > 0 {
+		r.AddReplay(replayFolder(ctx, rehearse.Folder{
+			Earlier:        earlier,
+			Plans:          plans,
+			IsOfSupabase:   folder.Tool.Definition().ImpliesSupabase,
+			MayLackObjects: facts.Tables != nil || len(set.Faults) > 0,
+		}))
+	}
 	if facts.Tables == nil {
 		facts = schema.FolderFacts(folder.Tool.Definition().ImpliesSupabase)
 		facts.Tool = folder.Tool
 	} else {
 		earlier = nil // the server has them
+		for i := range steps {
+			steps[i].Traces = nil // its schema counts, which may differ
+		}
 	}
 	facts.History = apply.Options{Tool: folder.Tool, Table: folder.Table}.HistoryTable()
 	for _, f := range lint.CheckHistory(earlier, plans, facts) {

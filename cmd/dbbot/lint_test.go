@@ -100,6 +100,7 @@ func TestLintReportsFindingsAndExitCodeForBranchChanges(t *testing.T) {
 
 // The examples in the manual work in a pull request. Each format is what its reader accepts.
 func TestManualLintExamplesProduceGitHubGitLabAndSARIFOutput(t *testing.T) {
+	installBrokenServer(t) // the formats need none
 	dir := createRepository(t, map[string]string{"db/1_a.up.sql": "CREATE TABLE a (b int);"},
 		map[string]string{"db/2_b.up.sql": "CREATE INDEX c ON a (b);\nALTER TABLE a\n  DROP b;"})
 	page := programtest.ReadManual(t)[filepath.Join(programtest.Root, "cmd/dbbot/docs/migrations.md")]
@@ -153,6 +154,7 @@ func TestLintWithServerLowersSeverityForSmallTable(t *testing.T) {
 
 // The target branch goes on while a pull request is open. Its new migrations count, since they are there after the merge.
 func TestLintFindsVersionConflictsWithTargetBranch(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	const table = "CREATE TABLE carts (id bigint PRIMARY KEY);"
 	for name, tt := range map[string]struct {
@@ -201,6 +203,7 @@ func TestLintChecksAllMigrationFoldersOfMonorepo(t *testing.T) {
 
 // CI systems link findings to files by their path from the root of the repository.
 func TestLintAllPrintsPathsRelativeToRepositoryRoot(t *testing.T) {
+	installBrokenServer(t) // the paths need none
 	const file = "services/users/migrations/1_note.up.sql"
 	files := map[string]string{file: "ALTER TABLE a DROP b;"}
 	withGit, withoutGit := createRepository(t, map[string]string{"readme.md": "a shop"}, files), t.TempDir()
@@ -224,6 +227,7 @@ func TestLintAllPrintsPathsRelativeToRepositoryRoot(t *testing.T) {
 
 // drizzle-kit before 1.0 runs only what is newer than the newest migration in the database.
 func TestLintReportsOutOfOrderDrizzleMigration(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	journal := func(entries string) string { return `{"dialect":"postgresql","entries":[` + entries + `]}` }
 	const orders, carts = `{"when":1797977886000,"tag":"0000_orders"}`, `{"when":1797977880000,"tag":"0001_carts"}`

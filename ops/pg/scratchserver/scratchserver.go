@@ -26,7 +26,7 @@ const (
 type Need struct {
 	HasSeparateServer bool // the other fields then do not matter
 
-	Major        int
+	Major        int  // 0 with AcceptsNewer for the newest one
 	AcceptsNewer bool // a newer major version is good enough
 
 	AcceptsOtherLocale bool // the job substitutes the locales that the machine lacks

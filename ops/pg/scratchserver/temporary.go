@@ -40,6 +40,10 @@ func findBinaries(ctx context.Context, need Need) (privateserver.Binaries, *Obst
 		}
 	}
 
+	if need.Major == 0 {
+		hint := "Install it with: " + privateserver.InstallCommand()
+		return privateserver.Binaries{}, &Obstacle{Message: "This machine has no PostgreSQL server.", Hint: hint}
+	}
 	obstacle := &Obstacle{
 		Message: fmt.Sprintf("dbbot's machine lacks the server of PostgreSQL %d.", need.Major),
 		Major:   need.Major, IsServerMissing: true,

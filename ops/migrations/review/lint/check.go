@@ -139,7 +139,7 @@ func (p *planCheck) checkFile(step ParsedStep) (findings []Finding, work []State
 	step.Saving.addToWork(work, savingLocks)
 	findings = step.judgeBlockedTimes(findings, work)
 	file.addRenameAdvice(findings)
-	return findings, work
+	return step.addRefusal(findings), work
 }
 
 // checkStatement checks a statement of the file or, for a DO block, the statements that it may run.

@@ -82,6 +82,21 @@ func (c *Comparison) reportsCallsOf(object string) bool {
 	})
 }
 
+// addRefusal adds PostgreSQL's refusal to the findings, unless a rule has explained it already.
+func (p ParsedStep) addRefusal(findings []Finding) []Finding {
+	isExplanation := func(f Finding) bool {
+		r, _ := findRule(f.Rule)
+		return f.Statement == p.Refusal.Statement && f.Level == Severe && r.harm == Fails && !r.dependsOnSize
+	}
+	if p.Refusal == nil || slices.ContainsFunc(findings, isExplanation) {
+		return findings
+	}
+
+	refusal := *p.Refusal
+	refusal.Rule = "does-not-fit"
+	return slices.Insert(findings, 0, refusal)
+}
+
 // wasTried is false for an extension that the rehearsal has replaced, which the server may lack or refuse.
 func (j *judgedStatement) wasTried() bool {
 	return j.index < j.file.Rehearsal.TriedCount && !standin.Exists(j.Node.GetCreateExtensionStmt().GetExtname())

@@ -25,6 +25,8 @@ type ParsedStep struct {
 	Script script.Script
 	Traces []*StatementTrace // from a rehearsal, by statement; nil if there was no rehearsal
 
+	Refusal *Finding // PostgreSQL's answer after the earlier files of the folder; nil if it has refused nothing
+
 	Rehearsal Rehearsal
 	Saving    Saving
 	IsWaiting bool // it runs before the other steps, but is not judged

@@ -21,6 +21,10 @@ type Report struct {
 	Allowed    int       `json:"allowed"`    // findings that a comment in the migration allows
 	Findings   []Finding `json:"findings"`
 
+	Tried    int      `json:"tried"`               // migrations that PostgreSQL has accepted or refused
+	NotTried []string `json:"not_tried,omitempty"` // sentences
+	Major    int      `json:"-"`                   // of the server that has tried them
+
 	BaseDescription string `json:"-"`
 	MigrationFolder string `json:"-"` // the place of findings without a file
 }
@@ -96,7 +100,7 @@ func (r Report) formatSummary() string {
 	if r.Allowed > 0 {
 		text += fmt.Sprintf("; %d allowed by the files", r.Allowed)
 	}
-	return text + "."
+	return r.describeReplay() + text + "."
 }
 
 func (r Report) formatText() string {

@@ -3,6 +3,7 @@ package report
 import (
 	"fmt"
 	"os"
+	"strings"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
@@ -14,7 +15,10 @@ const maxJobSummaryBytes = 500_000
 
 // AppendJobSummary adds the report to the file that GITHUB_STEP_SUMMARY names. Unlike annotations, it has all findings.
 func (r Report) AppendJobSummary(path string) error {
-	blocks := []string{"### Migrations", markdown.Escape(r.formatSummary())}
+	blocks := []string{"### Migrations"}
+	for line := range strings.SplitSeq(r.formatSummary(), "\n") {
+		blocks = append(blocks, markdown.Escape(line))
+	}
 	for _, f := range r.Findings {
 		severity := map[lint.Level]ops.Severity{lint.Severe: ops.Critical, lint.Warning: ops.Warning}[f.Level]
 		location := f.File

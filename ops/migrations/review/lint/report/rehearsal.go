@@ -2,6 +2,7 @@ package report
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -9,6 +10,32 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
 )
+
+// AddReplay records how far PostgreSQL has tried the migrations of one folder.
+func (r *Report) AddReplay(replay rehearse.Replay) {
+	r.Tried += replay.TriedCount
+	r.Major = max(r.Major, replay.Major)
+	for _, untried := range replay.Gaps {
+		if sentence := untried.String(); !slices.Contains(r.NotTried, sentence) {
+			r.NotTried = append(r.NotTried, sentence)
+		}
+	}
+}
+
+// describeReplay returns whole lines.
+func (r Report) describeReplay() (text string) {
+	if r.Tried > 0 {
+		migrations := ops.FormatCount(r.Tried, "migration")
+		text = fmt.Sprintf("PostgreSQL %d has tried %s, without rows.\n", r.Major, migrations)
+	}
+	for _, sentence := range r.NotTried {
+		text += "Not tried: " + ops.Printable(sentence, maxSentenceRunes) + "\n"
+	}
+	return text
+}
+
+// maxSentenceRunes limits a sentence that quotes PostgreSQL.
+const maxSentenceRunes = 600
 
 // minReportedWait is the shortest wait of the application that the linter reports.
 const minReportedWait = time.Second

@@ -1,0 +1,248 @@
+package rehearse
+
+import (
+	"context"
+	"slices"
+
+	pg "github.com/pganalyze/pg_query_go/v6"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint"
+	"github.com/dbbot/dbbot/ops/migrations/review/standin"
+	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/pg/scratchserver"
+	"github.com/dbbot/dbbot/ops/pg/script"
+	"github.com/dbbot/dbbot/ops/pg/sqltree"
+)
+
+// Folder is a history of migrations, from which a replay builds the schema.
+type Folder struct {
+	Earlier []lint.ParsedStep
+	Plans   [][]lint.ParsedStep // the new files; each plan is history for the next one
+
+	IsOfSupabase   bool
+	MayLackObjects bool // the database may have objects that no file creates
+}
+
+// Replay says how far PostgreSQL has tried the new files of a folder.
+type Replay struct {
+	Major      int // of the server; 0 if none has started
+	TriedCount int
+	Gaps       gap.List
+}
+
+// Replay runs the earlier files of a folder in an empty database on a temporary server, and then the new ones. It has
+// the guards and limits of a rehearsal. The steps of folder.Plans get their refusals, and the traces of changed types.
+func (r *Rehearser) Replay(ctx context.Context, folder Folder) Replay {
+	run := &rehearsalRun{rehearser: r, timeout: rehearsalTimeout, real: newAssumedDatabase(folder)}
+	replay := &replayRun{run: run, folder: folder}
+
+	trace := r.runUntilClosed(ctx, run, func(ctx context.Context) error {
+		return run.useChosenServer(ctx, folder.describeNeed(), replay.replayOn)
+	})
+	replay.Gaps = append(replay.Gaps, trace.Gaps...)
+	return replay.Replay
+}
+
+// newAssumedDatabase has the settings that a rehearsal would read from the real database.
+func newAssumedDatabase(folder Folder) *realDatabase {
+	real := &realDatabase{searchPath: `"$user", public`, timeZone: "UTC", maintenanceBytes: 64 << 20}
+	if folder.IsOfSupabase {
+		real.searchPath += ", extensions"
+	}
+	return real
+}
+
+type replayRun struct {
+	Replay
+	run    *rehearsalRun
+	folder Folder
+
+	creatableExtensions []string
+	omittedSQL          string // the statements that have not run, so that their objects are missing
+	lacksExtension      bool
+}
+
+func (r *replayRun) replayOn(ctx context.Context, choice scratchserver.Choice) error {
+	if choice.Kind != scratchserver.Temporary {
+		return r.run.recordRefusal(explainMissingServer(choice))
+	}
+
+	options := connect.Options{URL: choice.URL, DisplayName: "The temporary server", CancelTimeout: cancelTimeout}
+	adminConn, err := connect.Open(ctx, options)
+	if err != nil {
+		return r.run.recordRefusal(err)
+	}
+	r.run.scratchServer = &scratchServer{connectOptions: options, adminConn: adminConn, isTemporary: true}
+	r.run.scratch = &scratchDatabase{adminConn: adminConn, name: scratchPrefix + r.run.id}
+	defer r.run.removeScratchDatabase(ctx, r.run.scratch)
+
+	if err := r.createDatabase(ctx); err != nil {
+		const message = "The database on the temporary server could not be created."
+		return r.run.recordRefusal(ensureMessage(err, message, ops.RedactedExcerpt(err.Error())))
+	}
+
+	r.Major = choice.Major
+	if err = r.run.limitSize(ctx, r.runFolder); err != nil {
+		r.run.trace.Gaps.Set(gap.Stopped, r.run.findInterruption(ctx))
+	}
+	return err
+}
+
+// creatableExtensionsSQL lists the extensions that files can create, although they run without a superuser.
+const creatableExtensionsSQL = `SELECT name::text FROM pg_available_extension_versions WHERE trusted
+	EXCEPT SELECT extname::text FROM pg_extension`
+
+func (r *replayRun) createDatabase(ctx context.Context) (err error) {
+	scratch := r.run.scratch
+	if _, err := scratch.adminConn.Exec(ctx, "CREATE DATABASE "+scratch.name+" TEMPLATE template0"); err != nil {
+		return err
+	}
+	if r.run.conn, err = r.run.openSession(ctx, scratch); err != nil {
+		return err
+	}
+
+	r.creatableExtensions, err = readStrings(ctx, r.run.conn, creatableExtensionsSQL)
+	if err != nil {
+		return err
+	}
+
+	commands := []string{ // a role can become an owner only where it may create objects
+		"GRANT CREATE ON DATABASE " + scratch.name + " TO PUBLIC",
+		"GRANT ALL ON SCHEMA public TO PUBLIC",
+		"ALTER DEFAULT PRIVILEGES GRANT ALL ON SCHEMAS TO PUBLIC",
+	}
+	if r.folder.IsOfSupabase {
+		commands = append(commands, standin.BuildSupabaseSQL())
+	}
+	return connect.ExecScript(ctx, r.run.conn, commands...)
+}
+
+// runFolder stops where the history fails, because later files would meet another schema than in the real database.
+func (r *replayRun) runFolder(ctx context.Context) error {
+	runner, err := r.run.newFileRunner(ctx, &Observation{})
+	if err != nil {
+		return err
+	}
+	for _, step := range r.folder.Earlier {
+		trace, err := r.runFile(ctx, runner, step)
+		if err != nil {
+			return err
+		}
+		if trace.Failure != nil {
+			r.Gaps.Add(gap.Stopped, &gap.Gap{Kind: gap.HistoryFailed, Next: trace.Failure.toGap(step)})
+			return nil
+		}
+	}
+
+	for i, plan := range r.folder.Plans {
+		isNewest := i == len(r.folder.Plans)-1
+		hasHistory := i > 0 || len(r.folder.Earlier) > 0
+		hasPassed, err := r.runPlan(ctx, plan, !isNewest || !hasHistory)
+		if err != nil {
+			return err
+		}
+		if !hasPassed && !isNewest {
+			r.Gaps.Add(gap.Stopped, &gap.Gap{Kind: gap.HistoryEnded, File: plan[len(plan)-1].Step.Migration.Name})
+			return nil
+		}
+	}
+	return nil
+}
+
+// runPlan goes on after a file that fails, so that one run finds the refusals of all files.
+// It returns true if none has failed.
+func (r *replayRun) runPlan(ctx context.Context, plan []lint.ParsedStep, mayLackObjects bool) (bool, error) {
+	runner, err := r.run.newFileRunner(ctx, &Observation{}) // it traces the relations that exist now
+	if err != nil {
+		return false, err
+	}
+
+	hasPassed := true
+	for i := range plan {
+		step := &plan[i]
+		trace, err := r.runFile(ctx, runner, *step)
+		if err != nil {
+			return false, err
+		}
+
+		r.recordResult(step, trace, mayLackObjects || r.folder.MayLackObjects)
+		if trace.Failure != nil {
+			hasPassed = false
+			r.omittedSQL += string(step.Step.File().SQL)
+		}
+	}
+	return hasPassed, nil
+}
+
+// runFile returns the trace of one file, without its statements that cannot run here.
+func (r *replayRun) runFile(ctx context.Context, runner *fileRunner, step lint.ParsedStep) (*Observation, error) {
+	step.Script.Statements = slices.Clone(step.Script.Statements)
+	for i, s := range step.Script.Statements {
+		if r.cannotRun(s) {
+			r.recordOmission(s)
+			step.Script.Statements[i] = replaceWithNoOperation(s)
+		}
+	}
+
+	if reason := step.Script.RefusalReason; reason != "" { // it may be a program that creates anything
+		r.folder.MayLackObjects = true
+		return &Observation{Steps: []Step{{Gap: &gap.Gap{Kind: gap.NotRunnable, Message: reason}}}}, nil
+	}
+
+	runner.trace = &Observation{}
+	if err := runner.runSteps(ctx, []lint.ParsedStep{step}); err != nil {
+		return nil, err
+	}
+	if skip := runner.trace.Steps[0].Gap; skip != nil {
+		if skip.Kind == gap.RealExtension { // the file may have committed it, so no other file may follow
+			return nil, &gap.Gap{Kind: gap.FileSkipped, File: step.Step.Migration.Name, Next: skip}
+		}
+		r.omittedSQL += string(step.Step.File().SQL)
+	}
+	if runner.trace.allStepsPassed() {
+		return runner.trace, nil
+	}
+
+	if err := runner.exec(ctx, "ROLLBACK"); err != nil {
+		return nil, err
+	}
+	return runner.trace, runner.refreshFileNodes(ctx)
+}
+
+// recordResult gives the linter what PostgreSQL has shown about a new file, and names what it has not tried.
+func (r *replayRun) recordResult(step *lint.ParsedStep, trace *Observation, mayLackObjects bool) {
+	name := step.Step.Migration.Name
+	if skip := trace.Steps[0].Gap; skip != nil {
+		r.Gaps.Add(gap.File, &gap.Gap{Kind: gap.FileSkipped, File: name, Next: skip})
+		return
+	}
+	if f := trace.Failure; f != nil && f.needsRowsOrRights(*step) {
+		r.Gaps.Add(gap.File, &gap.Gap{Kind: gap.NeedsRowsOrRights, Next: f.toGap(*step)})
+		return
+	}
+
+	r.TriedCount++
+	if trace.Failure != nil {
+		step.Refusal = r.judgeRefusal(trace.Failure, *step, mayLackObjects)
+	}
+
+	step.Traces = make([]*lint.StatementTrace, len(step.Script.Statements))
+	for i, s := range step.Script.Statements {
+		traced, isTraced := trace.StatementAt(0, i)
+		switch {
+		case r.cannotRun(s):
+			line := step.Step.File().SourceLine(s.Line)
+			r.Gaps.Add(gap.File, &gap.Gap{Kind: gap.OmittedStatement, File: name, Line: line, Objects: []string{s.Tag}})
+		case isTraced && changesOnlyTypes(s): // the rules cannot know whether that rewrites the rows
+			step.Traces[i] = &traced.Trace
+		}
+	}
+}
+
+func changesOnlyTypes(s script.Statement) bool {
+	commands := sqltree.AlterCommands(s.Node)
+	isOther := func(c *pg.AlterTableCmd) bool { return c.GetSubtype() != pg.AlterTableType_AT_AlterColumnType }
+	return len(commands) > 0 && !slices.ContainsFunc(commands, isOther)
+}
