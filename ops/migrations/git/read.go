@@ -101,9 +101,10 @@ func (s scratchRepository) initAndFetchRevision(ctx context.Context, depth int, 
 }
 
 func (s scratchRepository) readFetchedCommit(ctx context.Context) (c planner.Commit, err error) {
-	out, err := s.runGit(ctx, nil, "show", "--no-patch", "--format=%H%x00%ct%x00%ae%x00%an%x00%s", "FETCH_HEAD^{commit}")
-	parts := strings.SplitN(strings.TrimSpace(string(out)), "\x00", 5)
-	if err != nil || len(parts) < 5 {
+	const format = "--format=%H%x00%ct%x00%ae%x00%an%x00%s%x00%b"
+	out, err := s.runGit(ctx, nil, "show", "--no-patch", format, "FETCH_HEAD^{commit}")
+	parts := strings.SplitN(strings.TrimSpace(string(out)), "\x00", 6)
+	if err != nil || len(parts) < 6 {
 		return c, cmp.Or(err, error(&ops.Error{Message: s.String() + " did not return the commit."}))
 	}
 	seconds, _ := strconv.ParseInt(parts[1], 10, 64) // git writes a valid number
@@ -112,7 +113,7 @@ func (s scratchRepository) readFetchedCommit(ctx context.Context) (c planner.Com
 		At:      time.Unix(seconds, 0),
 		Email:   ops.PrintableName(parts[2]),
 		Author:  ops.PrintableName(parts[3]),
-		Subject: ops.PrintableName(ops.Redact(parts[4])),
+		Subject: ops.PrintableName(ops.Redact(chooseSubject(parts[4], parts[5]))),
 		URL:     s.commitURL(parts[0]),
 	}, nil
 }

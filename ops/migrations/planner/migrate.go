@@ -65,7 +65,7 @@ type Repository interface {
 type Commit struct {
 	ID                string
 	Branch            string // the branch or pull request; empty if only a commit was named
-	Subject           string
+	Subject           string // of a merge commit, the title of its pull request
 	Author            string
 	Email             string // the author's address
 	At                time.Time
