@@ -42,17 +42,19 @@ type Workload struct {
 	UnreadReason string              // a sentence if pg_stat_statements could not be read
 
 	PreferredNames []string // see ReadWorkload
-	UnlistedCount  int      // statements beyond the limits that contain one of these names
+	UnlistedCount  int      // repeated statements beyond the limits that contain one of these names
+	OneOffCount    int      // statements beyond the limits that were sent only once
 
 	TemporaryNames []string // of the temporary tables and views that sessions have created, in lower case
 	obsoleteRoles  []string // see removeObsoleteStatements
 }
 
-// countUnknownUses returns how many statements may use the tables, although dbbot does not have their texts.
+// countUnknownUses returns how many statements may use the tables, although dbbot does not have their texts. It omits
+// those beyond the limits that were sent only once.
 func (w Workload) countUnknownUses(tables []string) int {
 	isOther := func(table string) bool { return !slices.Contains(w.PreferredNames, table) }
 	if slices.ContainsFunc(tables, isOther) {
-		return w.HiddenCount + max(0, w.Total-len(w.Statements))
+		return w.HiddenCount + max(0, w.Total-len(w.Statements)-w.OneOffCount)
 	}
 	return w.HiddenCount + w.UnlistedCount
 }
@@ -153,7 +155,7 @@ func (s *Snapshot) statementAttempts() (attempts []attempt) {
 type StatementReport struct {
 	Total        int             // the statements that dbbot could read
 	Checked      int             // those that PostgreSQL could plan before the migration, with all their code
-	Skipped      int             // the others, as far as they may use a changed table
+	Skipped      int             // the others, as far as they were repeated and may use a changed table
 	KnownSkipped []LiveStatement // those of them whose text dbbot has
 	Failing      []LiveStatement // the most frequent first
 	Retyped      []LiveStatement // they still work, but their parameters or results have other types
@@ -185,7 +187,8 @@ func compareStatements(workload Workload, before, after []outcome, changedTables
 		old, present := before[i], after[i]
 		isInconclusive := present.isIncomplete && present.err == nil
 		if !old.wasTried || old.err != nil || !present.wasTried || isInconclusive {
-			if slices.ContainsFunc(changedTables, func(name string) bool { return probe.HasWord(recorded.Text, name) }) {
+			isNamed := func(table string) bool { return probe.HasWord(recorded.Text, table) }
+			if recorded.IsRepeated() && slices.ContainsFunc(changedTables, isNamed) {
 				report.Skipped++
 				report.KnownSkipped = append(report.KnownSkipped, LiveStatement{RecordedStatement: recorded})
 			}

@@ -20,10 +20,13 @@ WITH /* dbbot */ recorded AS MATERIALIZED (
   SELECT s.*, greatest(i.stats_reset, (to_jsonb(s) ->> 'stats_since')::timestamptz) AS since -- the column exists from PostgreSQL 17 on
   FROM (SELECT * FROM statements WHERE length(query) <= $2 ORDER BY is_related DESC, calls DESC, queryid LIMIT $1) s,
     {{schema}}.pg_stat_statements_info i
+), unlisted AS (
+  SELECT * FROM statements WHERE (queryid, userid) NOT IN (SELECT queryid, userid FROM listed)
 )
 SELECT json_build_object(
   'Total', (SELECT count(*) FROM statements),
-  'UnlistedCount', (SELECT count(*) FROM statements WHERE is_related) - (SELECT count(*) FROM listed WHERE is_related),
+  'UnlistedCount', (SELECT count(*) FROM unlisted WHERE is_related AND calls_of_all_roles > 1),
+  'OneOffCount', (SELECT count(*) FROM unlisted WHERE calls_of_all_roles <= 1),
   'HiddenCount', (SELECT count(*) FROM recorded WHERE queryid IS NULL),
   'TemporaryNames', (SELECT json_agg(DISTINCT substring(lower(left(query, 500) COLLATE "C")
       FROM '\m(?:create|replace|local|global|into)\s+temp(?:orary)?\s+'

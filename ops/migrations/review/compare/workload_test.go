@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/dbbot/dbbot/ops/pg/toolhistory"
 	"github.com/dbbot/dbbot/ops/status/postgres"
 	"github.com/dbbot/dbbot/ops/testkit"
@@ -112,7 +114,10 @@ func TestWritesAndCallsOfSupabaseAPIAreChecked(t *testing.T) {
 }
 
 func TestUncheckedStatementsCountOnlyIfTheyMayUseChangedTable(t *testing.T) {
-	statements := []RecordedStatement{{Text: `SELECT odd FROM "Users"`}, {Text: "SELECT odd FROM users_log"}}
+	statements := []RecordedStatement{
+		{Text: `SELECT odd FROM "Users"`, Usage: Usage{Calls: 2}},
+		{Text: "SELECT odd FROM users_log", Usage: Usage{Calls: 2}},
+	}
 	unchecked := []outcome{{}, {wasTried: true, err: &ServerError{Code: "42803"}}}
 	for _, tt := range []struct {
 		workload Workload
@@ -129,6 +134,47 @@ func TestUncheckedStatementsCountOnlyIfTheyMayUseChangedTable(t *testing.T) {
 		got := compareStatements(tt.workload, unchecked, unchecked, tt.changed)
 		if got.Skipped != tt.want || (tt.workload.HiddenCount == 0 && len(got.KnownSkipped) != tt.want) {
 			t.Errorf("%+v: got %+v", tt, got)
+		}
+	}
+}
+
+func TestStatementThatWasSentOnceIsTriedButNotCountedAsUnchecked(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	url := startServer(t)
+	admin := clustertest.Connect(t, url)
+	owner := connectAs(t, url, "app")
+	web := connectAs(t, url, "web")
+	execSQL(t, admin, "CREATE EXTENSION pg_stat_statements")
+
+	const withoutPlan = "SELECT date_trunc('day', at) FROM users GROUP BY date_trunc('day', at)"
+	tooLong := "SELECT id /*" + strings.Repeat(" ", maxStatementLength) + "*/ FROM users"
+	for name, tt := range map[string]struct {
+		sql                      string
+		senders                  []*pgx.Conn
+		wantSkipped, wantFailing int
+	}{
+		"without a plan, once":      {withoutPlan, []*pgx.Conn{web}, 0, 0},
+		"without a plan, twice":     {withoutPlan, []*pgx.Conn{web, web}, 1, 0},
+		"once by each of two roles": {withoutPlan, []*pgx.Conn{web, owner}, 2, 0},
+		"too long, once":            {tooLong, []*pgx.Conn{web}, 0, 0},
+		"too long, twice":           {tooLong, []*pgx.Conn{web, web}, 1, 0},
+		"failing, once":             {"SELECT phone FROM users", []*pgx.Conn{web}, 0, 1},
+	} {
+		for _, preferredNames := range [][]string{nil, {"users"}} {
+			execSQL(t, owner, "DROP OWNED BY app CASCADE; "+usersSQL)
+			execSQL(t, admin, "SELECT pg_stat_statements_reset()")
+			for _, sender := range tt.senders {
+				execSQL(t, sender, tt.sql)
+			}
+
+			workload := ReadWorkload(t.Context(), admin, toolhistory.GolangMigrateHistory, preferredNames...)
+			application := Application{Workload: workload}
+			got := compareMigration(t, owner, application, usersSQL, "ALTER TABLE users DROP phone").Statements
+			if got.Total == 0 || got.Skipped != tt.wantSkipped || len(got.Failing) != tt.wantFailing {
+				t.Errorf("%s, preferring %q: of %d statements, %d are unchecked and %d fail, want %d and %d",
+					name, preferredNames, got.Total, got.Skipped, len(got.Failing), tt.wantSkipped, tt.wantFailing)
+			}
 		}
 	}
 }
