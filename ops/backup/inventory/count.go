@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/pg/connect"
 )
 
 const (
@@ -99,8 +100,9 @@ func CountExtensionRowsOmittingEmpty(ctx context.Context, tx pgx.Tx, inventory *
 
 // countByCopy counts the rows in the output of COPY, which runs no user functions.
 func (r relationsByName) countByCopy(ctx context.Context, tx pgx.Tx, t *backup.Table) (err error) {
+	sql := connect.MarkOwnQuery("COPY " + r.findTable(*t).name + " TO STDOUT")
 	t.CountError, err = TryReading(ctx, tx, func() error {
-		copied, err := tx.Conn().PgConn().CopyTo(ctx, io.Discard, "COPY "+r.findTable(*t).name+" TO STDOUT")
+		copied, err := tx.Conn().PgConn().CopyTo(ctx, io.Discard, sql)
 		t.Rows = copied.RowsAffected()
 		return err
 	})
@@ -146,7 +148,8 @@ func (r relationsByName) aggregateRows(
 
 func queryAggregates(ctx context.Context, tx pgx.Tx, queries []string, answers map[int]aggregate) (rejection string, _ error) {
 	return TryReading(ctx, tx, func() error {
-		rows, _ := tx.Query(ctx, strings.Join(queries, " UNION ALL "), pgx.QueryExecModeExec) // ForEachRow has its error
+		sql := connect.MarkOwnQuery(strings.Join(queries, " UNION ALL "))
+		rows, _ := tx.Query(ctx, sql, pgx.QueryExecModeExec) // ForEachRow has its error
 		var i int
 		var answer aggregate
 		_, err := pgx.ForEachRow(rows, []any{&i, &answer.rows, &answer.value}, func() error {

@@ -103,7 +103,7 @@ func (r relationsByName) hashByCopy(ctx context.Context, tx pgx.Tx, t *backup.Ta
 		sortKeys = append(sortKeys, fmt.Sprintf("%04d", position))
 	}
 
-	sql := fmt.Sprintf("COPY %s (%s) TO STDOUT (ENCODING '%s')",
+	sql := fmt.Sprintf("COPY /* dbbot */ %s (%s) TO STDOUT (ENCODING '%s')",
 		relation.name, strings.Join(columns, ", "), conn.ParameterStatus("server_encoding"))
 	_, err := TryReading(ctx, tx, func() error {
 		sum := rowhash.NewSum(sortKeys)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/pg/connect"
 	"github.com/dbbot/dbbot/ops/pg/toolhistory"
 )
 
@@ -53,7 +54,8 @@ func (o Omission) ReadSizes(ctx context.Context, tx pgx.Tx) error {
 	})
 
 	var sizes []int64
-	if err := queryJSON(ctx, tx, "SELECT to_json(ARRAY["+strings.Join(sums, ", ")+"])", &sizes); err != nil {
+	sql := connect.MarkOwnQuery("SELECT to_json(ARRAY[" + strings.Join(sums, ", ") + "])")
+	if err := queryJSON(ctx, tx, sql, &sizes); err != nil {
 		return fmt.Errorf("reading the sizes of without_rows: %w", err)
 	}
 	for i, size := range sizes {

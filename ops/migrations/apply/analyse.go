@@ -12,6 +12,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/pg/catalog/ownership"
+	"github.com/dbbot/dbbot/ops/pg/connect"
 	"github.com/dbbot/dbbot/ops/pg/effects"
 )
 
@@ -64,7 +65,7 @@ func (r *run) analyseTable(ctx context.Context, name string) (exists bool, err e
 	if err != nil || !exists {
 		return false, err
 	}
-	return true, r.exec(ctx, "ANALYZE "+name)
+	return true, r.exec(ctx, connect.MarkOwnQuery("ANALYZE "+name))
 }
 
 // tablesToAnalyse returns the quoted names of the tables whose statistics are missing or wrong after these steps: a

@@ -79,7 +79,7 @@ func (t *Table) FinishInserts(ctx context.Context, tx *pgx.Conn, rows int64) err
 	if hasGrown := rows > max(t.EstimatedRows, minAnalysedRows); hasGrown && t.IsOwned {
 		err := connect.ExecScript(ctx, tx,
 			"SET LOCAL client_min_messages TO error",
-			"ANALYZE (SKIP_LOCKED) "+t.Name,
+			connect.MarkOwnQuery("ANALYZE (SKIP_LOCKED) "+t.Name),
 			"SET LOCAL client_min_messages TO DEFAULT")
 		if err != nil {
 			return err

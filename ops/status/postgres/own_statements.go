@@ -9,9 +9,10 @@ package postgres
 const ownStatementSQL = `(left(query, 100) LIKE '%/* dbbot */%' OR query LIKE '% dbbot.%' OR query LIKE '%dbbot\_migrations%'
     OR left(query, 20) ~* '^(BEGIN|COMMIT|ROLLBACK|SAVEPOINT|RELEASE|SET|RESET)\M'
     OR left(query, 1000) ~* '^(\s|-{2}[^\n]*\n|/[*][^*]*[*]/)*(CREATE(?!\s+TEMP)|ALTER|DROP|COMMENT|GRANT|REVOKE)\M'
-    OR query ~ '^(COPY .+ (TO stdout|FROM stdin)|LOCK TABLE .+ IN ACCESS SHARE MODE)$'
-    OR query ~ '^SELECT ([$]1 AS n, (concat[(])?count[(][*][)].* FROM ONLY |([$]1 AS n, )?last_value, is_called )'
+    OR query ~ '^(COPY .+ (TO stdout|FROM stdin)|LOCK TABLE .+ IN ACCESS SHARE MODE( NOWAIT)?)$'
+    OR query ~ '^SELECT ([$]1( AS n)?, (concat[(])?count[(][*][)].* FROM ONLY |([$]1 AS n, )?last_value, is_called )'
     OR query ~ '^SELECT [(]?(CASE WHEN )?(pg_catalog[.]|set_config|to_regclass|pg_is_in_recovery|pg_export_snapshot|pg_try_advisory_lock[(])'
+    OR query ~ '^SELECT pg_get_'
     OR query ~ '(FROM|JOIN) (pg_catalog[.])?pg_(?!sleep|timezone)[a-z_]+')`
 
 // ownSessionSQL is the condition for the sessions of dbbot's own work in pg_stat_activity. They are a problem only if they

@@ -69,6 +69,27 @@ func TestStatusAndSlowNameTheSameStatementOfTheApplicationEveryTime(t *testing.T
 	expectSlowest("after a reset", "report")
 }
 
+// PostgreSQL keeps the first text of a statement, so that of a backup by an earlier release never gets the comment.
+func TestStatusOmitsSlowStatementsOfBackups(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	url := clustertest.Start(t, map[string]string{"shared_preload_libraries": "pg_stat_statements"}).URL("postgres")
+	clustertest.Exec(t, url, "CREATE EXTENSION pg_stat_statements", "CREATE VIEW slow AS SELECT 1 FROM pg_sleep(0.11)")
+
+	const applicationSQL = "SELECT count(*) FROM slow"
+	clustertest.Exec(t, url, applicationSQL,
+		"SELECT 0, count(*), concat(NULL) FROM ONLY public.slow t",
+		"SELECT 0 AS n, count(*) FROM ONLY public.slow t",
+		"COPY /* dbbot */ (TABLE slow) TO '/dev/null'")
+
+	r := newTestReader(t, Database{URL: ops.Secret(url)})
+	status := waitForStatus(t, r, func(s Status) bool { return s.Statements.Fault == nil })
+	r.AddSlowStatements(t.Context(), &status)
+	if got := status.Statements.Value.Slow; len(got) != 1 || got[0].Query != applicationSQL {
+		t.Errorf("got %+v, want only the application's statement", got)
+	}
+}
+
 func TestRecentPeriodSubtractsAReadingOfAnOlderVersion(t *testing.T) {
 	const ms = ops.Duration(time.Millisecond)
 	start := trend.StatementReading{Statements: map[int64]trend.StatementCost{}, Calls: map[int64]int64{-1: 10}}

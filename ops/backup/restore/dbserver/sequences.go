@@ -86,7 +86,8 @@ func ReadIssuedNumbers(ctx context.Context, conn *pgx.Conn) (map[string]int64, e
 		queries := ops.Map(batch, func(s sequence) string {
 			return "SELECT " + ops.QuoteLiteral(s.Name) + "::text, last_value FROM " + s.Name + " WHERE is_called"
 		})
-		rows, _ := conn.Query(ctx, strings.Join(queries, " UNION ALL "), pgx.QueryExecModeExec) // CollectMap has the error
+		sql := connect.MarkOwnQuery(strings.Join(queries, " UNION ALL "))
+		rows, _ := conn.Query(ctx, sql, pgx.QueryExecModeExec) // CollectMap has the error
 		numbers, err := connect.CollectMap[string, int64](rows)
 		if err != nil {
 			return nil, err

@@ -35,7 +35,8 @@ func countRemovedUsers(ctx context.Context, live *pgx.Conn, source restore.Sourc
 	}
 
 	var liveUsers int64
-	if err := live.QueryRow(ctx, "SELECT count(*) FROM auth.users").Scan(&liveUsers); err != nil || liveUsers == 0 {
+	const countSQL = "SELECT /* dbbot */ count(*) FROM auth.users"
+	if err := live.QueryRow(ctx, countSQL).Scan(&liveUsers); err != nil || liveUsers == 0 {
 		return 0, dbserver.ExplainServerError(err)
 	}
 
