@@ -51,7 +51,10 @@ func TestTitleNamesWorstChangeAndItsTable(t *testing.T) {
 			"CREATE INDEX ON a (x); CREATE INDEX ON a (y); CREATE INDEX ON b (z)",
 			"Create index on a (x) and 2 other indexes",
 		},
-		{"CREATE TABLE a (); CREATE TABLE b (); CREATE INDEX ON c (x)", "Create index on c (x), with 2 other changes"},
+		{
+			"CREATE TABLE a (); CREATE TABLE b (); CREATE INDEX ON c (x)",
+			"Create table a and 1 other table, with 1 other change",
+		},
 		{"CREATE TABLE c (); DROP TABLE a, b", "Drop table a and 1 other table, with 1 other change"},
 		{"ALTER TABLE a DROP CONSTRAINT c, ADD CONSTRAINT c CHECK (x > 0)", "Replace check c on a"},
 		{
@@ -98,7 +101,7 @@ func TestTitleNamesWorstChangeAndItsTable(t *testing.T) {
 		},
 		{
 			"CREATE TYPE t AS ENUM ('x'); CREATE TABLE a (); CREATE TABLE b ()",
-			"Create type t and create table a, with 1 other change",
+			"Create table a and 1 other table, with 1 other change",
 		},
 		{
 			"CREATE TYPE n AS ENUM ('x'); ALTER TABLE a ALTER x TYPE n; DROP TYPE o",
@@ -108,6 +111,70 @@ func TestTitleNamesWorstChangeAndItsTable(t *testing.T) {
 			"ALTER TABLE a ALTER x TYPE n, ADD y int; DROP TYPE o CASCADE",
 			"Drop type o and change the type of column a.x, with 1 other change",
 		},
+	})
+}
+
+func TestTitlePrefersNewTableToIndexes(t *testing.T) {
+	const (
+		indexes    = "CREATE INDEX ON a (x); CREATE INDEX ON a (y);"
+		mayCreateA = "CREATE TABLE IF NOT EXISTS a (x int, y int);"
+	)
+	expectTitles(t, []titleCase{
+		{indexes + "CREATE TABLE b ()", "Create table b, with 2 other changes"},
+		{mayCreateA + indexes, "Create table a, with 2 other changes"},
+		{
+			mayCreateA + "CREATE UNIQUE INDEX ON public.a (x); ALTER TABLE a ADD FOREIGN KEY (y) REFERENCES c",
+			"Create table a, with 2 other changes",
+		},
+		{"CREATE TABLE b AS SELECT 1 AS x;" + indexes, "Create table b, with 2 other changes"},
+
+		{"CREATE TABLE b (); CREATE UNIQUE INDEX ON a (x)", "Create unique index on a (x) and create table b"},
+		{"ALTER TABLE a ADD y int; CREATE INDEX ON a (x)", "Create index on a (x) and add column a.y"},
+	})
+
+	harmful := script.Parse([]byte(indexes)).Statements[:1]
+	got := summarize(mayCreateA + indexes).MarkHarmful(harmful).Title("Apply")
+	if !strings.HasPrefix(got, "Create index on a (x)") {
+		t.Errorf("got %q, want the index that causes a warning first", got)
+	}
+}
+
+func TestTitleSaysThatIndexIsUnique(t *testing.T) {
+	expectTitles(t, []titleCase{
+		{"CREATE UNIQUE INDEX i ON a (x)", "Create unique index on a (x)"},
+		{
+			"CREATE UNIQUE INDEX CONCURRENTLY IF NOT EXISTS i ON s.a (x, lower(y)) WHERE z",
+			"Create unique index on s.a (x, expression)",
+		},
+		{
+			"CREATE INDEX ON a (x); CREATE INDEX ON a (y); CREATE UNIQUE INDEX ON a (z)",
+			"Create unique index on a (z), with 2 other changes",
+		},
+		{
+			"CREATE UNIQUE INDEX ON a (x); CREATE UNIQUE INDEX ON a (y); CREATE UNIQUE INDEX ON a (z)",
+			"Create unique index on a (x) and 2 other unique indexes",
+		},
+	})
+}
+
+func TestTitleOmitsStatementsThatChangeNothing(t *testing.T) {
+	for _, sql := range []string{
+		"LOCK TABLE a IN ACCESS EXCLUSIVE MODE",
+		"DO $$ BEGIN LOCK a; END $$",
+		"SET CONSTRAINTS ALL DEFERRED",
+		"SET LOCAL ROLE app; RESET ALL; SHOW search_path; DISCARD PLANS",
+		"NOTIFY pgrst, 'reload schema'",
+		"SELECT pg_catalog.set_config('search_path', '', false)",
+		"SELECT pg_advisory_xact_lock(hashtext('migrations'))",
+	} {
+		expectTitles(t, []titleCase{{sql, "Apply"}, {sql + "; UPDATE a SET x = 1", "Update rows of table a"}})
+	}
+
+	expectTitles(t, []titleCase{
+		{"SELECT pg_advisory_xact_lock(purge())", "Run SELECT statement"},
+		{"SELECT app.set_config('a', 'b')", "Run SELECT statement"},
+		{"SELECT pg_notify('mail', id) FROM purged", "Run SELECT statement"},
+		{"WITH d AS (DELETE FROM a) SELECT pg_notify('a', '')", "Delete rows of table a and run SELECT statement"},
 	})
 }
 

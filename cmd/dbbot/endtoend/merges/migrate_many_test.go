@@ -23,7 +23,7 @@ func TestHundredMigrationsFitOnOneCardAndAreApplied(t *testing.T) {
 	}
 	script.WriteString(`the file 000006_fewer_states.up.sql: SELECT 1;
 ana> /db migrate up shop
-bot to everyone, finally: ✋ Run SELECT statement and create index on orders (placed_at), with 201 other changes
+bot to everyone, finally: ✋ Run SELECT statement and create table many_0, with 201 other changes
     …
     In … lines of SQL:
     …
@@ -33,7 +33,7 @@ lee clicks Approve
 bot to lee in a form: Approve #1
     …
 lee sends the form
-bot to everyone, finally: ✅ Ran SELECT statement and created index on orders (placed_at), with 201 other changes
+bot to everyone, finally: ✅ Ran SELECT statement and created table many_0, with 201 other changes
     shop (production) is now at 000199_many. …
     Request #1 · succeeded…
 the shop says 199 to: SELECT version FROM schema_migrations

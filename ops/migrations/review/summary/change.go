@@ -18,7 +18,7 @@ type tableChange struct {
 	castsToNewType  bool   // earlier statements have created the type, and the column gets its old values
 	isHarmful       bool   // see Summary.MarkHarmful
 
-	completesDefinition bool // see markPrivilegesOfDefinitions
+	completesDefinition bool // see markPartsOfDefinitions
 
 	history, tableHistory *effects.History // of the object and its table, in all statements. Each may be nil
 }
@@ -46,6 +46,8 @@ const (
 	setDefault
 	alter
 	replace
+	createTable // only a rank, like createIndex. See tableChange.rank
+	createIndex
 	create
 	add
 	insertRows

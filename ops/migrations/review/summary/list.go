@@ -15,7 +15,7 @@ const maxListedNames = 4
 // tables. The last line counts the changes that have no room, and those that only complete a new object.
 func (s Summary) ListChanges(maxLines int) (lines []string) {
 	changes := mergeReplacements(s.changes)
-	markPrivilegesOfDefinitions(changes)
+	markPartsOfDefinitions(changes)
 	slices.SortStableFunc(changes, func(a, b tableChange) int {
 		return cmp.Or(cmp.Compare(a.listPriority(), b.listPriority()), cmp.Compare(a.rank(), b.rank()))
 	})
@@ -41,7 +41,7 @@ func (t tableChange) listPriority() int {
 	switch {
 	case t.rank() <= deleteRows:
 		return 0
-	case t.action == create && t.noun == "table":
+	case t.createsTable():
 		return 1
 	}
 	return 2

@@ -31,11 +31,11 @@ func (c *collector) addOnce(found tableChange) {
 }
 
 func (c *collector) addStatement(s script.Statement) {
-	if s.Node.GetTransactionStmt() != nil || s.Node.GetVariableSetStmt() != nil {
+	found := effects.OfTree(s.Node)
+	if changesNothing(s.Node, found) {
 		return
 	}
 
-	found := effects.OfTree(s.Node)
 	if s.Node.GetCallStmt() != nil || s.Node.GetSelectStmt() != nil { // it may call any function
 		found = append(found, effects.Effect{Action: effects.Unknown})
 	}
@@ -46,6 +46,26 @@ func (c *collector) addStatement(s script.Statement) {
 			c.addEffect(s, e)
 		}
 	}
+}
+
+// sessionFunctions have the same effects as SET, LOCK and NOTIFY.
+var sessionFunctions = []string{
+	"set_config", "pg_advisory_lock", "pg_advisory_xact_lock", "pg_advisory_unlock", "hashtext", "pg_notify",
+}
+
+// changesNothing reports whether a statement only controls its session or its transaction, or sends a notification.
+func changesNothing(n *pg.Node, found []effects.Effect) bool {
+	switch n.GetNode().(type) {
+	case *pg.Node_TransactionStmt, *pg.Node_VariableSetStmt, *pg.Node_VariableShowStmt, *pg.Node_ConstraintsSetStmt,
+		*pg.Node_LockStmt, *pg.Node_DiscardStmt, *pg.Node_NotifyStmt:
+		return true
+	}
+
+	mayChange := func(e effects.Effect) bool {
+		isBuiltIn := e.Schema == "" || e.Schema == "pg_catalog"
+		return !e.Is(effects.Call) || !isBuiltIn || !slices.Contains(sessionFunctions, e.Name)
+	}
+	return n.GetSelectStmt() != nil && len(found) > 0 && !slices.ContainsFunc(found, mayChange)
 }
 
 // addEffect skips what only completes a table that the same statements create.
@@ -100,7 +120,7 @@ func describeEffect(s script.Statement, e effects.Effect) change {
 		noun := cmp.Or(constraintNouns[e.Node.GetConstraint().GetContype()], "constraint")
 		return change{add, noun, cmp.Or(e.Name, formatUnnamedConstraint(relationName(e.Table)))}
 	case e.Object == effects.Index && e.Is(effects.Create):
-		c.name = describeIndex(e.Node.GetIndexStmt())
+		return describeIndex(e.Node.GetIndexStmt())
 	case e.Is(effects.Grant, effects.Revoke) && e.Object == effects.Schema && e.Cascades:
 		c.noun = "whole schema"
 	case objectNouns[e.Object] != "":
@@ -177,12 +197,16 @@ func describeOtherStatement(s script.Statement) change {
 	return change{action: run, noun: s.Tag + " statement"}
 }
 
-// describeIndex returns "on orders (customer_id)", which says more than the generated name of an index.
-func describeIndex(s *pg.IndexStmt) string {
+// describeIndex names an index "on orders (customer_id)", which says more than its generated name.
+func describeIndex(s *pg.IndexStmt) change {
 	columns := ops.Map(s.GetIndexParams(), func(p *pg.Node) string {
 		return cmp.Or(p.GetIndexElem().GetName(), "expression")
 	})
-	return "on " + relationName(s.GetRelation()) + " (" + strings.Join(columns, ", ") + ")"
+	name := "on " + relationName(s.GetRelation()) + " (" + strings.Join(columns, ", ") + ")"
+	if s.GetUnique() {
+		return change{create, "unique index", name}
+	}
+	return change{create, "index", name}
 }
 
 // nounOfTag returns "materialized view" for "DROP MATERIALIZED VIEW".

@@ -25,7 +25,7 @@ func (s Summary) formatTitle(verbOf func(wording) string) string {
 	if len(changes) == 0 {
 		return ""
 	}
-	markPrivilegesOfDefinitions(changes)
+	markPartsOfDefinitions(changes)
 	slices.SortStableFunc(changes, func(a, b tableChange) int {
 		return cmp.Or(cmp.Compare(a.priority(), b.priority()), cmp.Compare(a.rank(), b.rank()))
 	})
@@ -95,8 +95,9 @@ func (t tableChange) replaces(earlier tableChange) bool {
 	return isSameNoun && hasSameName && earlier.table == t.table
 }
 
-// markPrivilegesOfDefinitions finds the privileges on functions and views that the same statements define.
-func markPrivilegesOfDefinitions(changes []tableChange) {
+// markPartsOfDefinitions finds the privileges on functions and views that the same statements define, and the indexes
+// and constraints of a table that they create with IF NOT EXISTS.
+func markPartsOfDefinitions(changes []tableChange) {
 	kinds := map[string]string{
 		"function": "routine", "procedure": "routine", "routine": "routine",
 		"view": "relation", "materialized view": "relation", "table": "relation",
@@ -104,12 +105,19 @@ func markPrivilegesOfDefinitions(changes []tableChange) {
 	identify := func(c tableChange) change { return change{noun: kinds[c.noun], name: c.name} }
 
 	isDefined := map[change]bool{}
+	isCreatedTable := map[string]bool{}
 	for i, c := range changes {
 		isDefinition := c.action == create || c.action == replace || c.action == recreate
 		if isDefinition && kinds[c.noun] != "" && c.noun != "table" { // tables have isOfNewTable
 			isDefined[identify(c)] = true
 		}
-		changes[i].completesDefinition = (c.action == revoke || c.action == grant) && isDefined[identify(c)]
+		if c.createsTable() {
+			isCreatedTable[c.name] = true
+		}
+
+		completesRights := (c.action == revoke || c.action == grant) && isDefined[identify(c)]
+		completesTable := (c.createsPlainIndex() || c.addsConstraint()) && isCreatedTable[c.table]
+		changes[i].completesDefinition = completesRights || completesTable
 	}
 }
 
@@ -133,16 +141,24 @@ func (t tableChange) rank() action {
 		return comment + t.action
 	case t.dropsUnusedType && t.action == drop:
 		return dropRule
-	case t.addsIndexOrConstraint(): // unlike a new table, it can block or fail
+	case t.addsConstraint(): // unlike a new table, it can refuse rows
 		return replace
+	case t.createsTable():
+		return createTable
+	case t.createsPlainIndex(): // if it blocks a large table, it is harmful, and leads
+		return createIndex
 	case t.action == run && strings.HasPrefix(t.noun, "ALTER "): // its command tag says that it only changes an object
 		return alter
 	}
 	return t.action
 }
 
-func (t tableChange) addsIndexOrConstraint() bool {
-	return t.action == create && t.noun == "index" || t.action == add && isConstraintNoun(t.noun)
+func (c change) createsTable() bool { return c.action == create && c.noun == "table" }
+
+func (c change) createsPlainIndex() bool { return c.action == create && c.noun == "index" }
+
+func (c change) addsConstraint() bool {
+	return (c.action == create && c.noun == "unique index") || (c.action == add && isConstraintNoun(c.noun))
 }
 
 // formatPhrase adds the table to a name that does not include it.
