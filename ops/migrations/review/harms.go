@@ -55,6 +55,7 @@ func (r Result) listLinterHarms() (found harm.List) {
 		case f.IsFromRehearsal:
 			h.Evidence = harm.Compared
 		}
+		r.addEstimate(&h)
 		if f.Level != lint.Note || f.LosesData || f.AllowReason != "" {
 			found = append(found, h)
 		}
@@ -64,9 +65,7 @@ func (r Result) listLinterHarms() (found harm.List) {
 
 func (r Result) listRehearsalHarms() (found harm.List) {
 	if f := r.Rehearsal.Failure; f != nil {
-		h := harm.Harm{Kind: harm.Fails, Level: ops.Critical, Evidence: harm.Predicted, Detector: harm.Rehearsal}
-		h.Finding = lint.Finding{Step: f.Step, Statement: f.Statement}
-		h.DependsOnRows = f.DependsOnRows
+		h := newFailureHarm(f)
 		if f.Certain || f.IsOnLiveRows {
 			h.Evidence = harm.Observed
 		}

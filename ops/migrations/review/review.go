@@ -11,9 +11,9 @@
 //     PostgreSQL has shown nothing, the rules predict it.
 //  4. It converts all results to harms, and merges those that are the same (harm).
 //
-// The Result has the harms, their evidence, and what was not checked. The real database is only read, and SQL that is
-// not trusted reaches no database. Package summary names the changes for a title. The rehearsal on all rows takes minutes,
-// so it is no part of Run.
+// The Result has the harms, their evidence, and what was not checked (gap). The real database is only read, and SQL
+// that is not trusted reaches no database. Package summary names the changes for a title. The rehearsal on all rows
+// takes minutes, so it is no part of Run. ListMeasuredHarms converts its result.
 package review
 
 import (

@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/review/compare"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
+	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
 )
 
 // Kind says what goes wrong. The linter defines the kinds, because each of its rules declares one.
@@ -60,8 +61,12 @@ type Harm struct {
 	// DependsOnRows keeps a failure from requiring more approvals. Otherwise a new row could invalidate an approval.
 	DependsOnRows bool
 
-	// Finding has the position, the rule and the sentences. Probes and Statements have their own field for the latter.
+	Subject Subject // zero if no rehearsal can measure the harm
+	Amount  Amount
+
+	// Finding has the position, the rule and the sentences. Other detectors have their own field for the latter.
 	Finding        lint.Finding
+	Failure        *rehearse.Failure // of the detector Rehearsal, with its offending rows
 	AccessFailures []compare.AccessFailure
 	Statements     []compare.LiveStatement // with the same cause, the most frequent first
 

@@ -78,6 +78,8 @@ type Finding struct {
 	Plural           access.Plural
 	Rename           *Rename // nil for most findings
 
+	Rows *ChangedRows // nil unless the message says how many rows the statement changes
+
 	command       *pg.AlterTableCmd // the command of ALTER TABLE that the finding is about
 	lockedTable   *schema.Table     // before the statement; nil unless the blocked time decides the level
 	indexName     string            // of a dropped index

@@ -30,7 +30,14 @@ func checkManyChangedRows(s *judgedStatement) {
 	fillsNewColumn := s.Tag == "UPDATE" && slices.ContainsFunc(assignedColumns(s.Node), isNew)
 	rows, isEstimated := s.findRowEstimate(key)
 	message, isSlow := "%s %s about %s of %s, as PostgreSQL estimates.", s.work.Duration >= MinWarningWait
-	if s.isBatch() {
+	counted, isCounted, isShared := s.countChangedRows(key)
+	if isCounted && isShared {
+		rows = counted
+		message = "%s %s up to %s of %s, as counted on a copy."
+	} else if isCounted {
+		rows = counted
+		message = "%s %s %s of %s, as counted on a copy."
+	} else if s.isBatch() {
 		rows, message = s.schema.TableWithPartitions(key).RowCount(), "%s %s up to %s of %s, in batches."
 	} else if !isEstimated && fillsNewColumn && !s.isInDoBlock() { // for example from a new table
 		rows, message = s.estimateChangedRows(key), "%s %s up to %s of %s."
@@ -40,16 +47,14 @@ func checkManyChangedRows(s *judgedStatement) {
 	}
 
 	f := Finding{Table: key}.withMessage(message, s.Tag, verb, schema.FormatRows(rows), schema.DisplayName(key))
+	f.Rows = &ChangedRows{Count: rows, AreDeleted: s.Tag == "DELETE", IsCounted: isCounted}
 	if u := s.Node.GetUpdateStmt(); u != nil && s.overwritesValues(key, u) {
 		f.LosesData, f.Why = true, "Only a backup has the old values. The rows stay locked until the transaction ends."
 	}
 
 	isLoss := f.LosesData || s.Tag == "DELETE"
 	if isLoss { // however fast it is
-		f.Level = Warning
-	}
-	if isLoss && rows >= largeTableRows {
-		f.Level = Severe
+		f.Level = JudgeLoss(rows)
 	}
 
 	if !s.isBatch() {

@@ -214,6 +214,40 @@ func lostValueSQL(column, columnType string, value *pg.Node) string {
 	return fmt.Sprintf("%s IS NOT NULL AND (%[1]s <@ (%s)) IS NOT TRUE", column, sqltree.ExpressionSQL(value))
 }
 
+// ChangedRows is the number in a finding's message.
+type ChangedRows struct {
+	Count      int64 // 0 if the message has none
+	AreDeleted bool  // otherwise they are updated
+	IsCounted  bool  // otherwise Count is an estimate
+}
+
+// JudgeLoss returns the level of deleting or overwriting so many rows.
+func JudgeLoss(rows int64) Level {
+	if rows >= largeTableRows {
+		return Severe
+	}
+	return Warning
+}
+
+// countChangedRows returns how many rows of its table an UPDATE or DELETE has changed on a copy of the real rows.
+// isShared means that the count includes the other statements of its DO block, or of the plan if that block commits.
+func (j *judgedStatement) countChangedRows(key string) (rows int64, isCounted, isShared bool) {
+	written, isCounted := j.file.countWrittenRows(j.index, key, j.schema.Facts)
+	if j.rehearsalTrace() == nil {
+		counts := j.file.Rehearsal.Effects.findCounts(key)
+		written = WrittenRows{Updated: counts.Changed, Deleted: counts.Removed}
+		isCounted = counts.IsCounted
+	}
+
+	rows = written.Updated
+	if j.Node.GetDeleteStmt() != nil {
+		rows = written.Deleted
+	} else if j.Node.GetUpdateStmt() == nil {
+		return 0, false, false
+	}
+	return rows, isCounted, j.isInDoBlock() || j.rehearsalTrace() == nil
+}
+
 func checkDeletedRows(s *judgedStatement) {
 	key := s.schema.KeyOfRelation(s.Node.GetDeleteStmt().GetRelation())
 	t, known := s.schema.Tables[key]
@@ -226,20 +260,23 @@ func checkDeletedRows(s *judgedStatement) {
 	}
 	f := Finding{Table: key, LosesData: true, Message: "Rows of " + schema.DisplayName(key) + " are deleted."}
 	rows, isCounted := s.countDeletedRows(key)
-	onCopy, wasTried := s.file.countWrittenRows(s.index, key, s.schema.Facts)
-	if onCopy.Deleted > 0 {
-		rows, isCounted = onCopy.Deleted, true
+	onCopy, wasTried, _ := s.countChangedRows(key)
+	if onCopy > 0 {
+		rows = onCopy
+		isCounted = true
 		if !s.markReportedIfNew(fmt.Sprint(s.rule.name, s.index), key) { // the count has all deletions of a DO block
 			return
 		}
 	}
 
 	estimate, isEstimated := s.findRowEstimate(key)
+	f.Rows = &ChangedRows{AreDeleted: true, IsCounted: isCounted || wasTried}
 	switch {
 	case isCounted && rows == 0:
 		f.LosesData, f.Why = false, "It deletes those that meet it when it runs."
 		f = f.withMessage("No row of %s meets the condition of the DELETE now.", schema.DisplayName(key))
 	case isCounted:
+		f.Rows.Count = rows
 		f = f.withMessage("Deletes %s of %s.", ops.FormatCount(int(rows), "row"), schema.DisplayName(key))
 		f.Why = "The rows are lost."
 	case wasTried:
@@ -250,6 +287,7 @@ func checkDeletedRows(s *judgedStatement) {
 		if t.IsCounted { // without statistics, the planner assumes ten full pages
 			estimate = min(estimate, t.Rows)
 		}
+		f.Rows.Count = estimate
 		f = f.withMessage("It deletes about %s of %s, as PostgreSQL estimates.", schema.FormatRows(estimate), schema.DisplayName(key))
 		f.Why = "The rows are lost."
 	}

@@ -43,6 +43,19 @@ type failureConditions struct {
 	hasRealRights      bool // the files ran as the real role, and all objects have their owners and privileges
 }
 
+func (r *rehearsalRun) collectConditions(t *record) failureConditions {
+	return failureConditions{
+		sameVersion:        r.scratchServer.version/10000 == r.real.version/10000,
+		hasRows:            t.Copy.HasRows(),
+		sameSchema:         r.hasSameSchema,
+		missing:            r.missing,
+		hasRealRights:      t.Copy.HadRealRights && !r.mayLackPowerFor(t.Failure),
+		isAtOwnMemoryLimit: r.isAtOwnMemoryLimit(t.Failure),
+		mayFireTrigger:     mayFireTrigger(r.steps, r.tablesWithTriggers),
+		earlierFileRefused: slices.ContainsFunc(t.Steps[:t.Failure.Step], Step.WasSkipped),
+	}
+}
+
 // judgeCertainty sets Certain if the real database would refuse the statement too, and Doubt if it might not. An empty
 // database or another server may have reasons of its own to refuse, so only errors that follow from the schema alone
 // are certain.

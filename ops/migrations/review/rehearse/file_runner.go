@@ -236,6 +236,7 @@ func (f *fileRunner) checkChangesNothingShared(ctx context.Context) error {
 	batch.Queue(changesSharedSQL).QueryRow(connect.ScanInto(&changesShared))
 	queueExtensionCheck(&batch)
 	f.observer.queueLocks(&batch)
+	f.writes.queueCommit(&batch, f.relations)
 
 	err := f.conn.SendBatch(ctx, &batch).Close()
 	if !hasRunTriggers {
@@ -261,6 +262,7 @@ func (f *fileRunner) runStatement(ctx context.Context, s script.Statement) error
 		}
 		return f.runUntraced(ctx, s)
 	case !isInTransaction && runsUnparsedSQL(s.Node):
+		f.writes.markIncomplete()
 		return f.runCommittingCode(ctx, s)
 	case s.Node.GetTransactionStmt() != nil, s.ForbidsTransaction, s.SetsTransactionMode():
 		return f.runUntraced(ctx, s)
@@ -331,6 +333,7 @@ func (f *fileRunner) runUntraced(ctx context.Context, s script.Statement) error 
 
 // runWholeFile runs a file that could not be parsed, in one transaction if the file allows that.
 func (f *fileRunner) runWholeFile(ctx context.Context, sql string) error {
+	f.writes.markIncomplete()
 	if err := f.checkUnparsedFile(ctx, sql); err != nil {
 		return err
 	}

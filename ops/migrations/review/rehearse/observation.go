@@ -28,6 +28,8 @@ type Observation struct {
 	Effects    *lint.Effects   // on the rows of small tables; nil unless dbbot could compare them
 	Reverses   reverse.Set     // empty unless Options.PreparesReverses is set
 
+	// WrittenRows has the counts of RehearseOnRows by table, with its partitions. It is nil if dbbot could not count.
+	WrittenRows map[string]lint.WrittenRows
 	// MeasuredWaits are those of the application's statements in RehearseOnRows, by table without its schema.
 	MeasuredWaits map[string]time.Duration
 

@@ -263,6 +263,9 @@ func (r *rehearsalRun) runAndCompare(ctx context.Context, scratch *scratchDataba
 	if err != nil {
 		return r.recordRefusal(err)
 	}
+	if r.isOnCopiedRows {
+		runner.writes = &writeCounter{byTable: map[string]lint.WrittenRows{}}
+	}
 	runner.observer = r.newFileObserver()
 	runner.afterWaitingSteps = func() (err error) {
 		if before, err = r.finishWaitingSteps(ctx); err == nil {
@@ -275,6 +278,7 @@ func (r *rehearsalRun) runAndCompare(ctx context.Context, scratch *scratchDataba
 	err = runner.runSteps(ctx, r.steps)
 	stopWorkload()
 	if err == nil && r.trace.allStepsPassed() {
+		r.trace.WrittenRows = runner.writes.getCounts()
 		if err = r.recordSchemaChanges(ctx, before, runner.observer); err == nil {
 			finishComparison()
 		}
@@ -384,17 +388,4 @@ func (r *rehearsalRun) findInterruption(ctx context.Context) *gap.Gap {
 		return r.addUntriedFiles(&gap.Gap{Kind: gap.Timeout, Duration: r.timeout})
 	}
 	return gap.New(gap.ServerStopped)
-}
-
-func (r *rehearsalRun) collectConditions(t *record) failureConditions {
-	return failureConditions{
-		sameVersion:        r.scratchServer.version/10000 == r.real.version/10000,
-		hasRows:            t.Copy.HasRows(),
-		sameSchema:         r.hasSameSchema,
-		missing:            r.missing,
-		hasRealRights:      t.Copy.HadRealRights && !r.mayLackPowerFor(t.Failure),
-		isAtOwnMemoryLimit: r.isAtOwnMemoryLimit(t.Failure),
-		mayFireTrigger:     mayFireTrigger(r.steps, r.tablesWithTriggers),
-		earlierFileRefused: slices.ContainsFunc(t.Steps[:t.Failure.Step], Step.WasSkipped),
-	}
 }

@@ -35,6 +35,7 @@ type lockTracer struct {
 	hasRows   bool                        // the scratch database has a copy of the rows
 	relations map[uint32]*watchedRelation // by oid; those that existed before the plan
 
+	writes     *writeCounter   // may be nil
 	usedTables map[string]bool // by key: a statement has scanned or written it
 
 	scannedTables []string // keys
@@ -94,6 +95,7 @@ func (l *lockTracer) resetLocksAndScanCounts(ctx context.Context, firstSQL ...st
 	for _, sql := range firstSQL {
 		batch.Queue(sql)
 	}
+	l.writes.queueBegin(&batch, len(firstSQL) > 0 || l.conn.PgConn().TxStatus() != 'I')
 	const countersSQL = `SELECT relid, seq_scan, n_tup_ins, n_tup_upd, n_tup_del
 		FROM pg_catalog.pg_stat_xact_user_tables WHERE seq_scan + n_tup_ins + n_tup_upd + n_tup_del > 0`
 	batch.Queue(countersSQL).Query(func(rows pgx.Rows) error {

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
@@ -13,7 +15,7 @@ import (
 
 // TableWait is how long a migration keeps other sessions from using a table.
 type TableWait struct {
-	Relation string // for example "public.orders", or only "orders"
+	Relation string // for example "public.orders"; only "orders" if the files have not written it
 	Access   string // what waits: "writes", or "reads and writes"
 	Duration time.Duration
 }
@@ -41,13 +43,20 @@ func (o *Observation) TableWaits() (waits []TableWait) {
 	}
 	for name, measured := range rowLockWaits {
 		if measured >= minRowLockWait {
-			waits = append(waits, TableWait{Relation: name, Access: "writes", Duration: measured})
+			waits = append(waits, TableWait{Relation: o.findWrittenTable(name), Access: "writes", Duration: measured})
 		}
 	}
 	slices.SortFunc(waits, func(a, b TableWait) int {
 		return cmp.Or(cmp.Compare(b.Duration, a.Duration), cmp.Compare(a.Relation, b.Relation))
 	})
 	return waits
+}
+
+// findWrittenTable returns the key of a table with this name, or else the name.
+func (o *Observation) findWrittenTable(name string) string {
+	hasName := func(key string) bool { return strings.HasSuffix(key, "."+name) }
+	key, _ := ops.Find(slices.Sorted(maps.Keys(o.WrittenRows)), hasName)
+	return cmp.Or(key, name)
 }
 
 // measureLocks returns the longest time for which a transaction holds each relation in minMode or a stronger one.
