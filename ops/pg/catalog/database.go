@@ -92,7 +92,8 @@ type GrantGroup struct {
 // Dependent is an object because of which another one cannot be dropped.
 type Dependent struct {
 	Column      string `json:"column"`      // the column that it needs; empty if it needs the whole object
-	Description string `json:"description"` // by PostgreSQL, for example "rule _RETURN on view report"
+	Kind        string `json:"kind"`        // such as "index", "table constraint" or "default value", in every language
+	Description string `json:"description"` // for people, for example "rule _RETURN on view report"
 	BelongsTo   string `json:"belongs_to"`  // name of its relation or function
 }
 

@@ -63,7 +63,7 @@ func (j *judgedStatement) addWork(work StatementWork) StatementWork {
 	}
 
 	for _, l := range j.locks {
-		if _, isUsed := levelBySize(j.schema.TableWithPartitions(l.Relation)); isUsed && !l.New && l.BlockedAccess() != "" {
+		if _, isUsed := levelBySize(j.schema.TableWithPartitions(l.Relation)); isUsed && !l.New && l.BlocksWrites() {
 			work.blockedTable = l.Relation
 		}
 	}

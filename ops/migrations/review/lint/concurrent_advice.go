@@ -6,12 +6,12 @@ import "strings"
 func (j *judgedStatement) adaptConcurrentAdvice(f Finding) Finding {
 	file := j.file.Step.File()
 	isRefresh := j.Node.GetRefreshMatViewStmt() != nil // works in a transaction
-	if file == nil || isRefresh || !strings.Contains(f.Why+f.SaferSQL, "CONCURRENTLY") {
+	if file == nil || isRefresh || !strings.Contains(f.SaferSQL, "CONCURRENTLY") {
 		return f
 	}
 
 	advice := j.schema.Tool.Definition().Advice.NoTransaction
-	if advice != "" && strings.Contains(f.SaferSQL, "CONCURRENTLY") && !j.IsFollowedByCommit {
+	if advice != "" && !j.IsFollowedByCommit {
 		f.Why = strings.TrimSpace(f.Why + " CONCURRENTLY " + advice)
 	}
 	if !file.IsOfPrisma8 {

@@ -19,27 +19,23 @@ import (
 // partitionRequirements finds rows in the wrong partition: rows outside the bounds of a table that becomes a partition, and
 // rows of the default partition that belong to the new one.
 func (j *judgedStatement) partitionRequirements() (requirements []rowcheck.Requirement) {
+	require := func(table, condition, problem string) {
+		if _, exists := j.schema.Tables[table]; exists {
+			requirements = append(requirements, rowcheck.Requirement{
+				Code:             pgerrcode.CheckViolation,
+				OffendingRowsSQL: "SELECT * FROM " + formatTableKey(table) + " WHERE " + condition,
+				Problem:          problem,
+				Table:            table,
+			})
+		}
+	}
 	add := func(parent string, bounds *pg.PartitionBoundSpec, attached string) {
 		isWithinBounds := safersql.PartitionBounds(j.schema.Facts, parent, bounds)
 		if isWithinBounds == "" {
 			return
 		}
-		if _, exists := j.schema.Tables[attached]; exists {
-			requirements = append(requirements, rowcheck.Requirement{
-				Code:             pgerrcode.CheckViolation,
-				OffendingRowsSQL: "SELECT * FROM " + sqltree.TableSQL(schema.SplitKey(attached)) + " WHERE NOT (" + isWithinBounds + ")",
-				Problem:          "they are outside its bounds",
-				Table:            attached,
-			})
-		}
-		if defaultPartition := j.schema.DefaultPartition(parent); defaultPartition != "" {
-			requirements = append(requirements, rowcheck.Requirement{
-				Code:             pgerrcode.CheckViolation,
-				OffendingRowsSQL: "SELECT * FROM " + sqltree.TableSQL(schema.SplitKey(defaultPartition)) + " WHERE " + isWithinBounds,
-				Problem:          "they belong to the new partition",
-				Table:            defaultPartition,
-			})
-		}
+		require(attached, "NOT ("+isWithinBounds+")", "they are outside its bounds")
+		require(j.schema.DefaultPartition(parent), isWithinBounds, "they belong to the new partition")
 	}
 	if c := j.Node.GetCreateStmt(); c.GetPartbound() != nil {
 		add(j.schema.KeyOfRelation(c.GetInhRelations()[0].GetRangeVar()), c.GetPartbound(), "")

@@ -151,10 +151,7 @@ func (j *judgedStatement) existingSequenceOfDefault(value *pg.Node) string {
 	if sqltree.UnqualifiedName(call.GetFuncname()) != "nextval" || len(call.GetArgs()) != 1 || !j.schema.ResolvesNamesAsBeforePlan(value) {
 		return ""
 	}
-	name := call.GetArgs()[0]
-	if cast := name.GetTypeCast(); cast != nil {
-		name = cast.GetArg()
-	}
+	name := sqltree.WithoutCast(call.GetArgs()[0])
 	return j.schema.KeyOfNameParts(schema.ParseIdentifiers(strings.ReplaceAll(sqltree.StringConstant(name), ".", ",")))
 }
 

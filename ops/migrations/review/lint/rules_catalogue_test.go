@@ -15,7 +15,8 @@ func factsInWhichEveryObjectExists(sql string) schema.Facts {
 		facts.CountedRows[query] = 1
 	}
 	facts.Objects["type public.state"] = schema.Access{
-		Owner: facts.Role, Dependents: []schema.Dependent{{Description: "index big_open", BelongsTo: "big_open"}},
+		Owner:      facts.Role,
+		Dependents: []schema.Dependent{{Kind: "index", Description: "index big_open", BelongsTo: "big_open"}},
 	}
 	return facts
 }

@@ -59,7 +59,7 @@ func (j *judgedStatement) mayCascadeFurther(object *pg.Node) bool {
 		table := j.schema.KeyOfNode(object)
 		_, name := schema.SplitKey(table)
 		return slices.ContainsFunc(j.schema.RemainingDependents(table, name), func(d schema.Dependent) bool {
-			return !strings.HasPrefix(d.Description, "constraint ") && !strings.HasPrefix(d.Description, "default value ")
+			return !slices.Contains([]string{"table constraint", "domain constraint", "default value"}, d.Kind)
 		})
 	}
 

@@ -225,13 +225,9 @@ func checkTriggersOff(s *judgedStatement) {
 
 // enablesTriggerLater reports whether a later statement of the file enables the trigger again.
 func (j *judgedStatement) enablesTriggerLater(name string) bool {
-	return slices.ContainsFunc(j.file.Script.Statements[j.index:], func(later script.Statement) bool {
-		isSameTable := j.schema.KeyOfRelation(later.Node.GetAlterTableStmt().GetRelation()) == j.alteredTable()
-		return isSameTable && slices.ContainsFunc(sqltree.AlterCommands(later.Node), func(c *pg.AlterTableCmd) bool {
-			kind := c.GetSubtype()
-			enablesAll := kind == pg.AlterTableType_AT_EnableTrigAll || kind == pg.AlterTableType_AT_EnableTrigUser
-			return enablesAll || kind == pg.AlterTableType_AT_EnableTrig && c.GetName() == name
-		})
+	later := j.listAlterCommands(j.file.Script.Statements[j.index:], j.alteredTable())
+	return slices.ContainsFunc(later, func(c *pg.AlterTableCmd) bool { // ALL and USER have no name
+		return slices.Contains(enablingCommands, c.GetSubtype()) && (c.GetName() == "" || c.GetName() == name)
 	})
 }
 

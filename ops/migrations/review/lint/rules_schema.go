@@ -278,7 +278,7 @@ func (j *judgedStatement) findColumnChangeConflict(table string, column schema.C
 		return Finding{}
 	}
 	for _, dependent := range j.schema.RemainingDependents(table) {
-		isConstraint := strings.HasPrefix(dependent.Description, "constraint ") // PostgreSQL adapts constraints to a new type
+		isConstraint := dependent.Kind == "table constraint" // PostgreSQL adapts constraints to a new type
 		if dependent.Column == column.Name && (isDrop || !isConstraint) {
 			return j.dependentFinding(dependent, "the column "+truncateName(column.Name)+" of "+schema.DisplayName(table))
 		}
@@ -328,7 +328,7 @@ func (j *judgedStatement) findDropConflict(d *pg.DropStmt) Finding {
 		}
 		dependents := j.schema.RemainingDependents(key, droppedNames...)
 		if j.plan.hasRemovedParts { // an index is dropped with its table or column
-			dependents = slices.DeleteFunc(dependents, func(d schema.Dependent) bool { return strings.HasPrefix(d.Description, "index ") })
+			dependents = slices.DeleteFunc(dependents, func(d schema.Dependent) bool { return d.Kind == "index" })
 		}
 		if len(dependents) > 0 && d.GetBehavior() != pg.DropBehavior_DROP_CASCADE {
 			return j.dependentFinding(dependents[0], schema.DisplayObject(key))

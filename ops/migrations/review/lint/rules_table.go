@@ -35,7 +35,7 @@ func checkBriefLock(s *judgedStatement) {
 	_, known := s.schema.Tables[l.Relation]
 	t := s.schema.TableWithPartitions(l.Relation)
 	isQuiet := known && !t.IsBusy() && t.RowCount() < largeTableRows
-	if l.BlockedAccess() != "" && !isQuiet && s.markReportedIfNew("closes", l.Relation) {
+	if l.BlocksWrites() && !isQuiet && s.markReportedIfNew("closes", l.Relation) {
 		f := Finding{Table: l.Relation}
 		s.addBriefLockFinding(f.withMessage("%s blocks %s of %s for a moment.", s.Tag, l.BlockedAccess(), schema.DisplayName(l.Relation)))
 	}
@@ -144,8 +144,9 @@ func checkLockTable(s *judgedStatement) {
 	for _, r := range n.GetRelations() {
 		key := s.schema.KeyOfRelation(r.GetRangeVar())
 		lock := locking.Lock{Mode: locking.Modes[n.GetMode()-1]}
-		if blocks := lock.BlockedAccess(); blocks != "" && s.schema.ExistedBeforePlan(key) {
-			s.addRelevantFinding(Finding{Table: key, Message: "LOCK TABLE blocks " + blocks + " of " + schema.DisplayName(key) + "."})
+		if lock.BlocksWrites() && s.schema.ExistedBeforePlan(key) {
+			const format = "LOCK TABLE blocks %s of %s."
+			s.addRelevantFinding(Finding{Table: key}.withMessage(format, lock.BlockedAccess(), schema.DisplayName(key)))
 		}
 	}
 }

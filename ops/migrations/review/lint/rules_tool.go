@@ -135,9 +135,9 @@ func removeStringsAndComments(body string) string {
 // onlyEditsFunctions reports whether a DO block runs the changed text of a function, and locked no table in the rehearsal. code is its
 // body without strings.
 func (j *judgedStatement) onlyEditsFunctions(body, code string) bool {
-	isTraced := j.index < len(j.file.Traces) && j.file.Traces[j.index] != nil
+	trace := j.rehearsalTrace()
 	runsOtherText := executeOfText.MatchString(body) || rowChange.MatchString(code)
-	return isTraced && len(j.file.Traces[j.index].Locks) == 0 && strings.Contains(code, "pg_get_functiondef") && !runsOtherText
+	return trace != nil && len(trace.Locks) == 0 && strings.Contains(code, "pg_get_functiondef") && !runsOtherText
 }
 
 // locksOnlySmallTables reports whether the statements of a DO block are known to change only small and quiet tables.

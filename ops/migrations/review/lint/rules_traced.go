@@ -45,7 +45,7 @@ func checkUnforeseenLocks(s *judgedStatement) {
 	}
 	expectedLocks := locking.Predict(s.Statement, s.schema.Facts)
 	for _, l := range s.locks {
-		if l.BlockedAccess() == "" || l.New {
+		if !l.BlocksWrites() || l.New {
 			continue
 		}
 		expected, found := findLock(expectedLocks, l.Relation)
@@ -179,7 +179,7 @@ func (s *StatementTrace) scansRelation(statement script.Statement, expected, tra
 	switch {
 	case s.HadRows:
 		return traced.Scan
-	case sqltree.UsesPlanner(statement.Node), statement.Node.GetDoStmt() != nil && traced.BlockedAccess() == "":
+	case sqltree.UsesPlanner(statement.Node), statement.Node.GetDoStmt() != nil && !traced.BlocksWrites():
 		return expected.Scan
 	case statement.Node.GetCreateStmt().GetPartbound() != nil: // PostgreSQL searches even an empty default partition
 		return traced.Scan

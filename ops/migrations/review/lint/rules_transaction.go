@@ -27,10 +27,10 @@ func checkWorkWhileLocked(s *judgedStatement) {
 			continue
 		}
 		access, blockedBy := "reads and writes", s.transaction.readsBlockedBy
-		table := s.findBlockedTable(blockedBy, l, access)
+		table := s.findBlockedTable(blockedBy, l, locking.AccessExclusive)
 		if table == "" {
 			access, blockedBy = "writes", s.transaction.writesBlockedBy
-			table = s.findBlockedTable(blockedBy, l, access)
+			table = s.findBlockedTable(blockedBy, l, locking.Share)
 		}
 		if table != "" && s.markReportedIfNew("lock-held", l.Relation) {
 			f := Finding{Table: l.Relation, SaferSQL: "-- move this statement to a migration of its own"}
@@ -70,11 +70,9 @@ func tablesScannedByInsert(n *pg.Node, f schema.Facts) (locks []locking.Lock) {
 
 // findBlockedTable returns a table that an earlier statement blocks. It ignores the table on which this statement works if this
 // statement blocks the table anyway.
-func (j *judgedStatement) findBlockedTable(blockedBy map[string]int, work locking.Lock, access string) string {
+func (j *judgedStatement) findBlockedTable(blockedBy map[string]int, work locking.Lock, mode string) string {
 	for _, table := range slices.Sorted(maps.Keys(blockedBy)) {
-		blocksItself := slices.ContainsFunc(j.locks, func(l locking.Lock) bool {
-			return l.Relation == table && strings.HasSuffix(l.BlockedAccess(), access)
-		})
+		blocksItself := slices.ContainsFunc(j.locks, locking.Lock{Relation: table, Mode: mode}.IsCoveredBy)
 		if table != work.Relation || !blocksItself {
 			return table
 		}
@@ -122,7 +120,7 @@ func checkTimeoutSetInFile(s *judgedStatement) {
 		isCreated[s.schema.KeyOfRelation(sqltree.CreatedRelation(later.Node))] = true
 		for _, executed := range later.ExecutedStatements() {
 			for _, l := range locking.Predict(executed, s.schema.Facts) {
-				if l.BlockedAccess() != "" && !isCreated[l.Relation] && s.schema.ExistedBeforePlan(l.Relation) {
+				if l.BlocksWrites() && !isCreated[l.Relation] && s.schema.ExistedBeforePlan(l.Relation) {
 					f := Finding{SaferSQL: "SET lock_timeout = '5s'; -- before that statement"}
 					s.addRelevantFinding(f.withMessage("The file lifts dbbot's lock_timeout, and line %d locks %s.",
 						later.Line, schema.DisplayName(l.Relation)))

@@ -69,7 +69,7 @@ func (j *judgedStatement) trackBlockedTables() {
 		if _, isBlocked := j.transaction.readsBlockedBy[l.Relation]; !isBlocked && l.Mode == locking.AccessExclusive {
 			j.transaction.readsBlockedBy[l.Relation] = j.index
 		}
-		if _, isBlocked := j.transaction.writesBlockedBy[l.Relation]; !isBlocked && l.BlockedAccess() != "" {
+		if _, isBlocked := j.transaction.writesBlockedBy[l.Relation]; !isBlocked && l.BlocksWrites() {
 			j.transaction.writesBlockedBy[l.Relation] = j.index
 		}
 	}

@@ -30,6 +30,7 @@ WHERE oid = selected.oid;
 -- name: dependents
 -- Without those that are dropped together with the object, such as a CHECK with its column.
 SELECT (SELECT attname FROM pg_attribute WHERE attrelid = refobjid AND attnum = refobjsubid AND attnum > 0) AS column,
+       (pg_identify_object_as_address(classid, objid, objsubid)).type AS kind,
        pg_describe_object(classid, objid, objsubid) AS description,
        (pg_identify_object_as_address(classid, objid, objsubid)).object_names[2] AS belongs_to
 FROM pg_depend d

@@ -38,12 +38,16 @@ func StrongestMode(modes []string) string {
 	return slices.MaxFunc(append([]string{""}, modes...), compareStrength)
 }
 
+func (l Lock) BlocksReads() bool { return l.Mode == AccessExclusive }
+
+func (l Lock) BlocksWrites() bool { return StrongerMode(l.Mode, Share) == l.Mode }
+
 // BlockedAccess returns which access the lock blocks, in words. It returns "" if others can still read and write rows.
 func (l Lock) BlockedAccess() string {
-	switch l.Mode {
-	case AccessExclusive:
+	switch {
+	case l.BlocksReads():
 		return "reads and writes"
-	case Share, ShareRowExclusive, Exclusive:
+	case l.BlocksWrites():
 		return "writes"
 	}
 	return ""

@@ -35,8 +35,7 @@ func FindUpgrades(s script.Script) map[int][]string {
 		for _, lock := range Predict(statement, facts) {
 			schemaName, name := splitWrittenName(lock.Relation)
 			held := Lock{Mode: modes[name]}
-			blocksOnlyWrites := held.BlockedAccess() != "" && held.Mode != AccessExclusive
-			if blocksOnlyWrites && lock.Mode == AccessExclusive {
+			if held.BlocksWrites() && !held.BlocksReads() && lock.BlocksReads() {
 				upgrades[n] = append(upgrades[n], sqltree.TableSQL(schemaName, name))
 			}
 			modes[name] = StrongerMode(held.Mode, lock.Mode)

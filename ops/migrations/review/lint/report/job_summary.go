@@ -5,8 +5,6 @@ import (
 	"os"
 	"strings"
 
-	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/text/markdown"
 )
 
@@ -20,14 +18,13 @@ func (r Report) AppendJobSummary(path string) error {
 		blocks = append(blocks, markdown.Escape(line))
 	}
 	for _, f := range r.Findings {
-		severity := map[lint.Level]ops.Severity{lint.Severe: ops.Critical, lint.Warning: ops.Warning}[f.Level]
 		location := f.File
 		if f.Line > 0 {
 			location += fmt.Sprintf(", line %d", f.Line)
 		}
 
 		text := markdown.Escape(fmt.Sprintf("%s %s (%s) %s", f.What, f.Why, f.Rule, location))
-		blocks = append(blocks, markdown.SeverityMark(severity)+"**"+string(f.Level)+":** "+text)
+		blocks = append(blocks, markdown.SeverityMark(f.Level.ToSeverity())+"**"+string(f.Level)+":** "+text)
 		if f.Safe != "" {
 			blocks = append(blocks, "Safer:\n"+markdown.SQLBlock(f.Safe))
 		}

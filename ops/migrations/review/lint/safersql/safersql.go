@@ -63,7 +63,9 @@ func Index(f schema.Facts, key string, n *pg.IndexStmt) string {
 // partitionedIndexSQL creates the index of a partitioned table without building it, then the indexes of the partitions, and
 // attaches these. It writes the SQL for at most maxPartitions partitions.
 func partitionedIndexSQL(f schema.Facts, key, name string, n *pg.IndexStmt, maxPartitions int) []string {
-	lines := []string{parentIndexSQL(n, key, name)}
+	parent := cloneIndexFor(n, key, name)
+	parent.Relation.Inh = false // ON ONLY the partitioned table, which builds nothing
+	lines := []string{sqltree.Deparse(&pg.Node{Node: &pg.Node_IndexStmt{IndexStmt: parent}})}
 	count := 0
 	schemaName, _ := schema.SplitKey(key)
 	for _, partition := range f.Tables[key].Partitions {
@@ -80,7 +82,7 @@ func partitionedIndexSQL(f schema.Facts, key, name string, n *pg.IndexStmt, maxP
 		if t.Kind == schema.PartitionedTable {
 			lines = append(lines, partitionedIndexSQL(f, partition, partitionIndex, n, 1)...)
 		} else {
-			lines = append(lines, leafIndexSQL(n, partition, partitionIndex)+" -- in a file of its own")
+			lines = append(lines, ConcurrentIndex(cloneIndexFor(n, partition, partitionIndex)))
 		}
 		lines = append(lines, fmt.Sprintf("ALTER INDEX %s ATTACH PARTITION %s;",
 			Relation(schema.RelationKey(schemaName, name)), Relation(schema.RelationKey(partitionSchema, partitionIndex))))
@@ -89,19 +91,6 @@ func partitionedIndexSQL(f schema.Facts, key, name string, n *pg.IndexStmt, maxP
 		lines = append(lines, fmt.Sprintf("-- and the same for the other %d partitions of %s", others, Relation(key)))
 	}
 	return lines
-}
-
-// parentIndexSQL creates the index ON ONLY the partitioned table, which builds nothing.
-func parentIndexSQL(n *pg.IndexStmt, key, name string) string {
-	c := cloneIndexFor(n, key, name)
-	c.Relation.Inh = false
-	return sqltree.Deparse(&pg.Node{Node: &pg.Node_IndexStmt{IndexStmt: c}})
-}
-
-func leafIndexSQL(n *pg.IndexStmt, key, name string) string {
-	c := cloneIndexFor(n, key, name)
-	c.Concurrent = true
-	return sqltree.Deparse(&pg.Node{Node: &pg.Node_IndexStmt{IndexStmt: c}})
 }
 
 func cloneIndexFor(n *pg.IndexStmt, key, name string) *pg.IndexStmt {
@@ -149,7 +138,6 @@ func createIndexThenConstraintSQL(f schema.Facts, key, name string, con *pg.Cons
 		Relation:             RangeVarOf(key),
 		AccessMethod:         "btree",
 		Unique:               true,
-		Concurrent:           true,
 		NullsNotDistinct:     con.GetNullsNotDistinct(),
 		IndexParams:          ops.Map(con.GetKeys(), element),
 		IndexIncludingParams: ops.Map(con.GetIncluding(), element),
@@ -166,7 +154,7 @@ func createIndexThenConstraintSQL(f schema.Facts, key, name string, con *pg.Cons
 		options += " INITIALLY DEFERRED"
 	}
 	return []string{
-		sqltree.Deparse(&pg.Node{Node: &pg.Node_IndexStmt{IndexStmt: index}}) + " -- in a file of its own",
+		ConcurrentIndex(index),
 		AlterTable(key, "ADD CONSTRAINT %s %s USING INDEX %s%s", sqltree.QuoteIdentifier(name), kind, sqltree.QuoteIdentifier(indexName), options),
 	}
 }
