@@ -1,10 +1,12 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/ops/testkit"
@@ -129,5 +131,26 @@ func TestLintRunsFilesWithoutSuperuserAndWithoutEffectsOutside(t *testing.T) {
 		"Line 1 of 2_b, COPY, cannot run", "permission denied for table pg_authid")
 	if _, err := os.Stat(target); !os.IsNotExist(err) {
 		t.Errorf("want no file, got %v", err)
+	}
+}
+
+// With -v, this logs the times that figures.md has.
+func TestLintFindsRefusalAfterLongHistory(t *testing.T) {
+	testkit.SkipIfShort(t)
+	const fileSQL = `CREATE TABLE t%[1]d (id bigint PRIMARY KEY, parent bigint REFERENCES t1, name text);
+		CREATE INDEX ON t%[1]d (parent);
+		ALTER TABLE t%[1]d ADD created_at timestamptz NOT NULL DEFAULT now();`
+
+	for _, count := range []int{30, 600} {
+		history := map[string]string{}
+		for i := 1; i <= count; i++ {
+			history[fmt.Sprintf("db/%d_table.up.sql", i)] = fmt.Sprintf(fileSQL, i)
+		}
+		sql := fmt.Sprintf("ALTER TABLE t%d ADD created_at date;", count)
+		dir := createRepository(t, history, map[string]string{"db/999_new.up.sql": sql})
+
+		startedAt := time.Now()
+		expectLintOutput(t, dir, nil, 1, `column "created_at" of relation`, "already exists (42701)")
+		t.Logf("%d earlier files: %.1f s", count, time.Since(startedAt).Seconds())
 	}
 }
