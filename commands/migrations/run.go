@@ -260,6 +260,10 @@ func buildRunView(
 	view.Result.FinishedSteps = len(report.FinishedSteps)
 	view.Lead = append(view.Lead, describeCommit(set.Commit)...)
 	view.Short = shortOutcomeView(chooseOutcomeTitle(request, steps, err != nil), set, plan, report, err)
+	if rows := report.WrittenRows.String(); rows != "" && err == nil {
+		view.Lead = answer.Textf("%v %s", view.Lead, rows)
+		view.Short.AddParagraph(ops.NoSeverity, answer.PlainText(rows))
+	}
 	AddWaits(&view, report)
 	AddServerWarnings(&view, report.Warnings)
 	AddDeadlocks(&view, report.Deadlocks)

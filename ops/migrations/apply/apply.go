@@ -153,6 +153,7 @@ type Report struct {
 	Notes         []string // sentences for people
 	Warnings      []string // of the server about the finished steps, without row values
 	Deadlocks     int      // in the database during the run, between any sessions
+	WrittenRows   WrittenRows
 
 	Wait    Wait     // includes Options.EarlierWait
 	Blocker *Blocker // the session because of which the run has ended; nil if there is none
@@ -181,6 +182,10 @@ type run struct {
 	blocker         *Blocker  // the last observed blocker of the current statement; nil if there was none
 	reportedBlocker *Blocker  // the last argument of Options.ReportBlocker
 
+	// affectedRows has the numbers in the command tags of the current step, by the index of the statement. An attempt
+	// replaces those of the attempt before.
+	affectedRows map[int]int64
+
 	deadlockTimeout time.Duration // the server's setting
 	guard           *guard        // nil if none runs
 	isUnguarded     bool          // a guard could not start
@@ -191,7 +196,7 @@ type run struct {
 }
 
 func (c *Conn) newRun(progress ops.Progress) *run {
-	return &run{Conn: c, progress: progress, report: Report{Wait: c.options.EarlierWait}}
+	return &run{Conn: c, progress: progress, affectedRows: map[int]int64{}, report: Report{Wait: c.options.EarlierWait}}
 }
 
 // Run applies the steps in order and stops at the first that fails. Call Lock before. Run returns an *ops.Error, which
@@ -241,6 +246,7 @@ func (r *run) runSteps(ctx context.Context, steps []PreparedStep) error {
 			return r.addFinishedStepsToError(r.stoppedError(ctx, ""))
 		}
 		r.warnings = nil
+		clear(r.affectedRows)
 		if err := r.runObservedStep(ctx, i, s); err != nil {
 			return r.addFinishedStepsToError(err)
 		}
@@ -249,6 +255,9 @@ func (r *run) runSteps(ctx context.Context, steps []PreparedStep) error {
 		r.report.FinishedSteps = append(r.report.FinishedSteps, FinishedStep{
 			Step: s.Step, Statements: len(s.Script.Statements), Took: time.Since(startedAt),
 		})
+		if !s.Step.File().IsGenerated { // the Undo counts its rows itself
+			r.report.WrittenRows.addFile(s.Script, r.affectedRows)
+		}
 		ops.MarkCrashPoint(ctx, "migrated")
 		isLast := i == len(steps)-1
 		if !isLast && lockReleasingCall.Match(s.Step.File().SQL) {

@@ -17,6 +17,7 @@ import (
 // runOperations runs the statements of a migration of Prisma 8 with their checks, in the open transaction.
 func (r *run) runOperations(ctx context.Context, p PreparedStep) (failedStatement int, err error) {
 	r.skippedOperations = nil
+	clear(r.affectedRows) // an earlier attempt may have run an operation that this one skips
 	statements, next := p.Script.Statements, 0
 	for i, operation := range p.Step.File().Operations {
 		first := next

@@ -48,7 +48,9 @@ func (r *run) runInOneRoundTrip(ctx context.Context, p PreparedStep, first, end 
 		for range len(precautions[n]) + 1 {
 			result, err := pipeline.GetResults()
 			if rows, hasResult := result.(*pgconn.ResultReader); hasResult {
-				_, err = rows.Close()
+				var tag pgconn.CommandTag
+				tag, err = rows.Close()
+				r.affectedRows[n] = tag.RowsAffected() // the statement follows its precautions
 			}
 			if err != nil {
 				return err
