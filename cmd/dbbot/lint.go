@@ -64,6 +64,9 @@ func (l lintNewMigrationsCommand) Run(ctx context.Context, p *terminal.Process) 
 			return err
 		}
 	}
+	if ctx.Err() != nil {
+		return newLintError(&ops.Error{Message: "The check was interrupted.", Cause: ctx.Err()})
+	}
 	slices.SortStableFunc(r.Findings, func(a, b report.Finding) int { return levelRank(a.Level) - levelRank(b.Level) })
 	if path, _ := p.Env("GITHUB_STEP_SUMMARY"); path != "" && l.Format == "github" {
 		if err := r.AppendJobSummary(path); err != nil {

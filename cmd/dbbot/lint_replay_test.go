@@ -45,6 +45,7 @@ func TestLintReportsEachFileThatPostgreSQLRefuses(t *testing.T) {
 		{"12_view", "ALTER TABLE orders ALTER total TYPE bigint", severe},
 		{"13_value", "ALTER TABLE orders ALTER state SET DEFAULT 'paid'", severe},
 		{"14_constraint", "ALTER TABLE users DROP CONSTRAINT users_unique", severe},
+		{"15_no_key", "CREATE TABLE a (id int); CREATE TABLE b (id int REFERENCES a)", severe},
 		{"20_type", "ALTER TABLE users ADD place geography", warning},
 		{"21_function", "ALTER TABLE users ADD token uuid DEFAULT uuidv99()", warning},
 		{"22_catalogue", "CREATE VIEW waits AS SELECT * FROM pg_stat_of_tomorrow", warning},
@@ -63,7 +64,7 @@ func TestLintReportsEachFileThatPostgreSQLRefuses(t *testing.T) {
 	}
 
 	dir := createRepository(t, map[string]string{"db/1_shop.up.sql": replayedSchema}, branch)
-	expectLintOutput(t, dir, nil, 1, append(parts, "has tried 12 migrations", "5 severe", "1 allowed by the files")...)
+	expectLintOutput(t, dir, nil, 1, append(parts, "has tried 13 migrations", "6 severe", "1 allowed by the files")...)
 }
 
 func TestLintKeepsItsFindingsIfHistoryDoesNotReplay(t *testing.T) {
@@ -117,7 +118,8 @@ func TestLintReplaysHistoryOfSupabase(t *testing.T) {
 	expectLintOutput(t, dir, nil, 1, "2_policy.sql:1 severe (does-not-fit)", "3_users.sql:1 warning (does-not-fit)")
 }
 
-func TestLintRunsFilesWithoutSuperuserAndWithoutEffectsOutside(t *testing.T) {
+func TestLintRunsFilesWithGuardsAndLimitsOfRehearsal(t *testing.T) {
+	testkit.SkipUnlessLinux(t, "only Linux limits the memory of a session")
 	testkit.SkipIfShort(t)
 	t.Parallel()
 	target := filepath.Join(t.TempDir(), "copied")
@@ -125,10 +127,13 @@ func TestLintRunsFilesWithoutSuperuserAndWithoutEffectsOutside(t *testing.T) {
 		map[string]string{
 			"db/2_b.up.sql": "COPY (SELECT 1) TO '" + target + "';",
 			"db/3_c.up.sql": "SELECT rolname FROM pg_authid;",
+			"db/4_d.up.sql": "SELECT repeat('a', 900000000);",
+			"db/5_e.up.sql": "SELECT 1;",
 		})
 
 	expectLintOutput(t, dir, []string{"--fail-on", "never"}, 0,
-		"Line 1 of 2_b, COPY, cannot run", "permission denied for table pg_authid")
+		"Line 1 of 2_b, COPY, cannot run", "permission denied for table pg_authid",
+		"did not try the rest of 4_d and 1 later file")
 	if _, err := os.Stat(target); !os.IsNotExist(err) {
 		t.Errorf("want no file, got %v", err)
 	}

@@ -36,10 +36,11 @@ type Replay struct {
 // the guards and limits of a rehearsal. The steps of folder.Plans get their refusals, and the traces of changed types.
 func (r *Rehearser) Replay(ctx context.Context, folder Folder) Replay {
 	run := &rehearsalRun{rehearser: r, timeout: rehearsalTimeout, real: newAssumedDatabase(folder)}
+	run.steps = slices.Concat(folder.Earlier, slices.Concat(folder.Plans...))
 	replay := &replayRun{run: run, folder: folder}
 
 	trace := r.runUntilClosed(ctx, run, func(ctx context.Context) error {
-		return run.useChosenServer(ctx, folder.describeNeed(), replay.replayOn)
+		return run.useChosenServer(ctx, folder.describeNeed(run.steps), replay.replayOn)
 	})
 	replay.Gaps = append(replay.Gaps, trace.Gaps...)
 	return replay.Replay
@@ -178,6 +179,8 @@ func (r *replayRun) runPlan(ctx context.Context, plan []lint.ParsedStep, mayLack
 
 // runFile returns the trace of one file, without its statements that cannot run here.
 func (r *replayRun) runFile(ctx context.Context, runner *fileRunner, step lint.ParsedStep) (*Observation, error) {
+	r.run.trace.Steps = append(r.run.trace.Steps, Step{}) // so that a limit names the file
+
 	step.Script.Statements = slices.Clone(step.Script.Statements)
 	for i, s := range step.Script.Statements {
 		if r.cannotRun(s) {

@@ -18,7 +18,7 @@ import (
 // any file runs, and the statements that would create them are left out.
 
 // describeNeed asks for the newest server, with the roles and extensions that the files name.
-func (f Folder) describeNeed() scratchserver.Need {
+func (f Folder) describeNeed(steps []lint.ParsedStep) scratchserver.Need {
 	need := scratchserver.Need{
 		AcceptsNewer:       true,
 		AcceptsOtherLocale: true,
@@ -32,7 +32,7 @@ func (f Folder) describeNeed() scratchserver.Need {
 	if f.IsOfSupabase {
 		roles = []string{"anon", "authenticated", "service_role"}
 	}
-	for _, statement := range listStatements(slices.Concat(f.Earlier, slices.Concat(f.Plans...))) {
+	for _, statement := range listStatements(steps) {
 		for _, s := range statement.ExecutedStatements() {
 			roles = append(roles, listRoles(s.Node)...)
 			need.Extensions = addCreatedExtension(need.Extensions, s.Node.GetCreateExtensionStmt())

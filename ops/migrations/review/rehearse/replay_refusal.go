@@ -27,7 +27,7 @@ var (
 	// refusedEverywhere matches messages with other codes than those of the schema, or with serverErrorCodes, that are
 	// only about the application's objects.
 	refusedEverywhere = lazyregexp.New(`^(constraint|index|policy|trigger) ".* does not exist$|` +
-		`^cannot alter type of a column used |^invalid input value for enum `)
+		`^cannot alter type of a column used |^invalid input value for enum |^there is no primary key `)
 	// changedByVersions matches messages about features that newer versions have extended.
 	changedByVersions = lazyregexp.New(`_not_null"|partitioned table "|generated column`)
 	// systemRelation matches what may be a table of PostgreSQL, of Supabase or of an extension.
