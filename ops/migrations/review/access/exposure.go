@@ -17,19 +17,17 @@ import (
 // everyone can reach, copies of protected tables, and views and functions that read with the rights of their owner.
 func (r *review) checkExposedRows() {
 	for _, o := range r.changed {
-		f, cause := r.findExposedCopy(o)
-		switch {
-		case f.Message != "":
-		case !o.After.StoresRows && len(o.After.Sources) > 0:
-			cause = r.findDefinition(o.Key)
-			f = r.findExposedView(o, cause)
+		definition := r.findDefinition(o.Key)
+		switch exposedCopy, cause := r.findExposedCopy(o); {
+		case exposedCopy.Message != "":
+			r.addFinding(exposedCopy, cause)
 		case o.After.StoresRows:
-			cause = r.findDefinition(o.Key)
-			f = r.findOpenTable(o, cause)
+			r.addFinding(r.findOpenTable(o, definition), definition)
+		case len(o.After.Sources) > 0:
+			r.addFinding(r.findExposedView(o, definition), definition)
 		default:
-			f, cause = r.findExposedFunction(o), r.findDefinition(o.Key)
+			r.addFinding(r.findExposedFunction(o), definition)
 		}
-		r.addFinding(f, cause)
 	}
 }
 
@@ -84,10 +82,9 @@ func (r *review) mayGetRowSecurity(o changedObject) bool {
 		return false
 	}
 
-	disables := func(c *pg.AlterTableCmd) bool { return c.GetSubtype() == pg.AlterTableType_AT_DisableRowSecurity }
 	return !slices.ContainsFunc(r.Statements, func(s Statement) bool {
 		isTable := r.State.KeyOfRelation(s.Node.GetAlterTableStmt().GetRelation()) == o.Key
-		return isTable && slices.ContainsFunc(sqltree.AlterCommands(s.Node), disables)
+		return isTable && sqltree.HasAlterCommand(s.Node, pg.AlterTableType_AT_DisableRowSecurity)
 	})
 }
 

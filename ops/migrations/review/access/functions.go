@@ -26,7 +26,8 @@ func (r *review) findExposedFunction(o changedObject) Finding {
 
 	roles := ops.Filter(r.listRoles(o), func(role string) bool {
 		mayCall := r.after.CanUseSchemaOf(o.Key, role) && slices.Contains(o.After.Grants, schema.Grant{Role: role, Right: "EXECUTE"})
-		return mayCall && (role == "" || role != o.After.Owner) && !r.isServiceRole(role)
+		hasSecretKey := r.State.ExposesNewTables && role == "service_role" // it may use all rows anyway
+		return mayCall && (role == "" || role != o.After.Owner) && !hasSecretKey
 	})
 	publicCallers, gainsOwnersRights := ops.Filter(roles, isPublicRole), !o.IsNew && !old.RunsAsOwner
 	if len(roles) == 0 || len(publicCallers) == 0 && !gainsOwnersRights {
@@ -62,11 +63,6 @@ func (r *review) findExposedFunction(o changedObject) Finding {
 	_, name, _ := schema.SplitObjectKey(o.Key)
 	f.Plural = NewPlural(role+" can call the functions", ownersRightsText, schema.DisplayName(name))
 	return f.withMessage("%s can call %s.", role, schema.DisplayObject(o.Key))
-}
-
-// isServiceRole is true for the role of Supabase's secret key, which may use all rows anyway.
-func (r *review) isServiceRole(role string) bool {
-	return r.State.ExposesNewTables && role == "service_role"
 }
 
 // isOutsideAPI is true for a function that only other functions and policies call, as Supabase publishes only the schema public.
@@ -120,12 +116,13 @@ func (r *review) isPublishedWithKey(o changedObject) bool {
 	hasToken, hasKey, hasListedID := false, false, false
 	for _, node := range r.findDefinition(o.Key).Node.GetCreateFunctionStmt().GetParameters() {
 		p := node.GetFunctionParameter()
+		typeName := sqltree.UnqualifiedTypeName(p.GetArgType())
 		isRequired := !isOptionalFilter(p.GetName(), o.After.Function.Body)
 		switch {
 		case p.GetMode() == pg.FunctionParameterMode_FUNC_PARAM_TABLE, p.GetMode() == pg.FunctionParameterMode_FUNC_PARAM_OUT:
-		case strings.Contains(p.GetName(), "token") && isTextOrUUID(p):
+		case strings.Contains(p.GetName(), "token") && textType.MatchString(typeName):
 			hasToken = hasToken || isRequired
-		case !isUUID(p):
+		case typeName != "uuid":
 		case namesPeople.MatchString(p.GetName()), !idParameter.MatchString(p.GetName()):
 			return false
 		case r.isIDOfUnlistedRow(p.GetName()):
@@ -144,14 +141,6 @@ func isOptionalFilter(parameter, body string) bool {
 	forms := []string{`\b(?:where|and)[\s(]+NAME\s+is\s+null\s+or\b`, `=\s*NAME\s+or\s+NAME\s+is\s+null`, `=\s*coalesce\(\s*NAME\s*,\s*\w`}
 	pattern := strings.ReplaceAll(strings.Join(forms, "|"), "NAME", regexp.QuoteMeta(parameter))
 	return regexp.MustCompile("(?i)" + strings.ToValidUTF8(pattern, "")).MatchString(body)
-}
-
-func isUUID(p *pg.FunctionParameter) bool {
-	return sqltree.UnqualifiedName(p.GetArgType().GetNames()) == "uuid"
-}
-
-func isTextOrUUID(p *pg.FunctionParameter) bool {
-	return textType.MatchString(sqltree.UnqualifiedName(p.GetArgType().GetNames()))
 }
 
 // isIDOfUnlistedRow judges a parameter by its name. For p_lead_id, there must be a table such as leads or sales_leads.

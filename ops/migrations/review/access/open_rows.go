@@ -30,7 +30,7 @@ func (r *review) checkOpenPolicies() {
 				formatRoleList(roles), r.nameOpenedWrites(o, policy, roles), schema.DisplayName(o.Key))
 			name := ops.PrintableName(policy.Name)
 			f.Plural = NewPlural(danger+" These policies do not ask who calls:", f.Why, name)
-			cause := r.findCause(o.Key, func(c schema.AccessChange) bool { return hasPolicy(c.After, policy) && !hasPolicy(c.Before, policy) })
+			cause := r.findCauseOfNewPolicy(o.Key, policy)
 			r.addFinding(f.withMessage("%s The policy %s does not ask who calls.", danger, name), cause)
 		}
 	}
@@ -57,8 +57,11 @@ func (r *review) listAPIRoles() []string {
 	return publicRoles
 }
 
-func hasPolicy(a schema.Access, wanted schema.Policy) bool {
-	return slices.ContainsFunc(a.Policies, func(p schema.Policy) bool { return p.Name == wanted.Name })
+func (r *review) findCauseOfNewPolicy(key string, policy schema.Policy) Statement {
+	hasName := func(p schema.Policy) bool { return p.Name == policy.Name }
+	return r.findCause(key, func(c schema.AccessChange) bool {
+		return slices.ContainsFunc(c.After.Policies, hasName) && !slices.ContainsFunc(c.Before.Policies, hasName)
+	})
 }
 
 // opensSomeRows is false if the role gets all rows, which checkChangedAccess reports.

@@ -33,11 +33,7 @@ func (r *review) checkGrantsOfPolicies(o changedObject) (hasWarned bool) {
 
 	identify := func(n neededGrant) string { return fmt.Sprint(n.Role, n.isExpected) }
 	for _, group := range ops.GroupBy(r.listNeededGrants(o), identify) {
-		policy := group[0].policy
-		cause := r.findCause(o.Key, func(c schema.AccessChange) bool {
-			return hasPolicy(c.After, policy) && !hasPolicy(c.Before, policy)
-		})
-		r.addFinding(r.describeNeededGrants(o, group), cause)
+		r.addFinding(r.describeNeededGrants(o, group), r.findCauseOfNewPolicy(o.Key, group[0].policy))
 		hasWarned = hasWarned || !group[0].isExpected
 	}
 	return hasWarned
@@ -51,7 +47,8 @@ func (r *review) listNeededGrants(o changedObject) (needed []neededGrant) {
 
 	for _, policy := range o.After.Policies {
 		for _, g := range r.listAskedGrants(policy) {
-			if !r.canUseGrant(o, g) && r.isNewNeed(o, g) {
+			canUse := r.after.HasGrant(g.Role, g.Right, o.After) && r.after.CanUseSchemaOf(o.Key, g.Role)
+			if !canUse && r.isNewNeed(o, g) {
 				needed = append(needed, neededGrant{g, policy, r.isWithheldOnPurpose(o, policy, g)})
 			}
 		}
@@ -65,10 +62,6 @@ func (r *review) isNewNeed(o changedObject, g schema.Grant) bool {
 		return !slices.Contains(o.Before.WithoutAssumedGrants().Grants, g)
 	}
 	return !r.isAskedFor(o.Before, g)
-}
-
-func (r *review) canUseGrant(o changedObject, g schema.Grant) bool {
-	return r.after.HasGrant(g.Role, g.Right, o.After) && r.after.CanUseSchemaOf(o.Key, g.Role)
 }
 
 func (r *review) isAskedFor(a schema.Access, g schema.Grant) bool {

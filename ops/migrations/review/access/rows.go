@@ -91,10 +91,8 @@ func (r *review) compareRowAccess(o changedObject, role, privilege string) []acc
 	kind.isLoss = after.Level < before.Level || after.Level == before.Level && after.PolicyCount < before.PolicyCount
 	kind.lacksOnlyPolicy = after.Level == schema.NoRows && o.After.HasRowSecurity && r.after.HasRight(role, privilege, o.After)
 	kind.isExpected = kind.isLoss && r.isIntendedLoss(o, role, privilege, cause) || privilege == "INSERT" && r.isForm(o, role)
-	if before.Level == schema.AllRows && after.Level == schema.SomeRows && r.showsChangedPolicy(o, role, privilege) {
-		kind.isExpected = true
-	}
-	if r.isSharedLikeOtherTables(o, role) {
+	isNarrowed := before.Level == schema.AllRows && after.Level == schema.SomeRows
+	if (isNarrowed && r.showsChangedPolicy(o, role, privilege)) || r.isSharedLikeOtherTables(o, role) {
 		kind.isExpected = true
 	}
 	return []accessChange{{kind, cause, []string{privilege}, []string{role}, []string{o.Key}}}
@@ -155,21 +153,18 @@ func (r *review) isIntendedLoss(o changedObject, role, privilege string, cause S
 
 // mergeAccessChanges merges the changes that have the same kind and the same key.
 func mergeAccessChanges(changes []accessChange, keyOf func(accessChange) string) (merged []accessChange) {
-	union := func(a, b []string) []string { return ops.SortedUnique(slices.Concat(a, b)) }
-	positions := map[string]int{}
-	for _, c := range changes {
-		key := fmt.Sprint(c.accessChangeKind, keyOf(c))
-		position, isKnown := positions[key]
-		if !isKnown {
-			positions[key], merged = len(merged), append(merged, c)
-			continue
+	identify := func(c accessChange) string { return fmt.Sprint(c.accessChangeKind, keyOf(c)) }
+	for _, group := range ops.GroupBy(changes, identify) {
+		into := group[0]
+		for _, c := range group[1:] {
+			into.privileges = ops.SortedUnique(slices.Concat(into.privileges, c.privileges))
+			into.roles = ops.SortedUnique(slices.Concat(into.roles, c.roles))
+			into.objects = ops.SortedUnique(slices.Concat(into.objects, c.objects))
+			if c.cause.Index < into.cause.Index {
+				into.cause = c.cause
+			}
 		}
-
-		into := &merged[position]
-		into.privileges, into.roles, into.objects = union(into.privileges, c.privileges), union(into.roles, c.roles), union(into.objects, c.objects)
-		if c.cause.Index < into.cause.Index {
-			into.cause = c.cause
-		}
+		merged = append(merged, into)
 	}
 	return merged
 }
@@ -204,7 +199,7 @@ func (change accessChange) describe() Finding {
 		tables = fmt.Sprintf("%d tables (%s)", len(change.objects), ops.JoinNames(ops.Map(change.objects, schema.DisplayName), len(change.objects)))
 	}
 
-	arePublic := !slices.ContainsFunc(change.roles, func(role string) bool { return !isPublicRole(role) })
+	arePublic := containsOnly(change.roles, isPublicRole)
 	isSideEffect := slices.Contains(sideEffectTags, change.tag)
 	switch {
 	case change.level == schema.NoRows:

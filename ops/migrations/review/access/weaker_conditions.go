@@ -89,8 +89,7 @@ func isNegation(n *pg.Node) bool {
 func isSubset(some, all []string) bool { return len(listMissing(some, all)) == 0 }
 
 func listMissing(wanted, present []string) []string {
-	missing := ops.Subtract(wanted, present)
-	return ops.SortedUnique(missing)
+	return ops.SortedUnique(ops.Subtract(wanted, present))
 }
 
 // listTiedColumns returns the columns of the table in those parts of a condition that may depend on the caller, and are not negated.

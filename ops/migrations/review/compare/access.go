@@ -2,6 +2,7 @@ package compare
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -79,7 +80,7 @@ func (s *Snapshot) affectsApplication(f probe.Failure) bool {
 		})
 	case f.NeedsLiveUse:
 		return slices.ContainsFunc(findTableUses(workload, TableKey(f.Table)), func(use tableUse) bool {
-			return use.needs(f.Command) && (f.Command != probe.CommandReturning || workload.Statements[use.statement].Role == f.Role)
+			return use.needs(f.Command) && (f.Command != probe.CommandReturning || use.Role == f.Role)
 		})
 	}
 
@@ -106,16 +107,13 @@ func groupByCause(failures []probe.Failure) (groups [][]probe.Failure) {
 
 // mergeFailures merges those with the same table and error that also have the same roles, or the same commands.
 func mergeFailures(failures []AccessFailure, common func(AccessFailure) []string) (merged []AccessFailure) {
-	for _, f := range failures {
-		i := slices.IndexFunc(merged, func(m AccessFailure) bool {
-			return m.Table == f.Table && m.Error == f.Error && slices.Equal(common(m), common(f))
-		})
-		if i < 0 {
-			merged = append(merged, f)
-			continue
+	identify := func(f AccessFailure) string { return fmt.Sprintf("%q %q %q", string(f.Table), f.Error, common(f)) }
+	for _, group := range ops.GroupBy(failures, identify) {
+		for _, f := range group[1:] {
+			group[0].Roles = ops.AppendNew(group[0].Roles, f.Roles...)
+			group[0].Commands = ops.AppendNew(group[0].Commands, f.Commands...)
 		}
-		merged[i].Roles = ops.AppendNew(merged[i].Roles, f.Roles...)
-		merged[i].Commands = ops.AppendNew(merged[i].Commands, f.Commands...)
+		merged = append(merged, group[0])
 	}
 	return merged
 }

@@ -33,6 +33,9 @@ type attempt struct {
 	executes   bool     // the statement also runs
 	readsScans bool     // the outcome gets the scans of the plan
 	outcome    *outcome // gets the result
+
+	name         string   // of the prepared statement
+	guessedTypes []uint32 // by parameter; 0 lets PostgreSQL decide
 }
 
 type outcome struct {
@@ -61,20 +64,19 @@ type ServerError struct {
 
 // tryAll needs the savepoint dbbot. It prepares each statement, and then plans it: some errors, such as a missing key
 // for ON CONFLICT, only appear in the second step. PostgreSQL refuses to prepare a text with several statements.
-func tryAll(ctx context.Context, conn *pgconn.PgConn, attempts []attempt) error {
+func tryAll(ctx context.Context, conn *pgconn.PgConn, attempts []*attempt) error {
 	for batch := range slices.Chunk(attempts, batchSize) {
-		requests := make([]*request, len(batch))
 		for i, a := range batch {
 			*a.outcome = outcome{wasTried: true}
-			requests[i] = &request{attempt: a, name: "dbbot_" + strconv.Itoa(i)}
+			a.name = "dbbot_" + strconv.Itoa(i)
 		}
 
-		if err := prepareAll(ctx, conn, requests); err != nil {
+		if err := prepareAll(ctx, conn, batch); err != nil {
 			return err
 		}
 
-		prepared := ops.Filter(requests, func(r *request) bool { return r.outcome.err == nil })
-		if err := sendAll(ctx, conn, prepared, (*request).sendPlan); err != nil {
+		prepared := ops.Filter(batch, func(a *attempt) bool { return a.outcome.err == nil })
+		if err := sendAll(ctx, conn, prepared, (*attempt).sendPlan); err != nil {
 			return err
 		}
 		if err := conn.Exec(ctx, "DEALLOCATE ALL").Close(); err != nil {
@@ -84,19 +86,12 @@ func tryAll(ctx context.Context, conn *pgconn.PgConn, attempts []attempt) error 
 	return nil
 }
 
-// request is an attempt that is being sent to the server.
-type request struct {
-	attempt
-	name         string   // of the prepared statement
-	guessedTypes []uint32 // by parameter; 0 lets PostgreSQL decide
-}
-
-func prepareAll(ctx context.Context, conn *pgconn.PgConn, requests []*request) error {
-	for guesses := 0; len(requests) > 0 && guesses <= maxTypeGuesses; guesses++ {
-		if err := sendAll(ctx, conn, requests, (*request).sendPrepare); err != nil {
+func prepareAll(ctx context.Context, conn *pgconn.PgConn, attempts []*attempt) error {
+	for guesses := 0; len(attempts) > 0 && guesses <= maxTypeGuesses; guesses++ {
+		if err := sendAll(ctx, conn, attempts, (*attempt).sendPrepare); err != nil {
 			return err
 		}
-		requests = ops.Filter(requests, (*request).guessMissingType)
+		attempts = ops.Filter(attempts, (*attempt).guessMissingType)
 	}
 	return nil
 }
@@ -105,33 +100,33 @@ var parameterPattern = lazyregexp.New(`\$(\d{1,4})\b`)
 
 // guessMissingType gives the type text to a parameter for which PostgreSQL found none, as in concat(name, $1). It
 // returns false if that was not the error.
-func (r *request) guessMissingType() bool {
-	if r.outcome.err == nil || r.outcome.err.Code != pgerrcode.IndeterminateDatatype {
+func (a *attempt) guessMissingType() bool {
+	if a.outcome.err == nil || a.outcome.err.Code != pgerrcode.IndeterminateDatatype {
 		return false
 	}
 
-	number, _ := strconv.Atoi(strings.TrimPrefix(parameterPattern.FindString(r.outcome.err.Message), "$"))
+	number, _ := strconv.Atoi(strings.TrimPrefix(parameterPattern.FindString(a.outcome.err.Message), "$"))
 	if number == 0 {
 		return false
 	}
 
-	r.guessedTypes = append(r.guessedTypes, make([]uint32, max(0, number-len(r.guessedTypes)))...)
-	r.guessedTypes[number-1] = pgtype.TextOID
+	a.guessedTypes = append(a.guessedTypes, make([]uint32, max(0, number-len(a.guessedTypes)))...)
+	a.guessedTypes[number-1] = pgtype.TextOID
 	return true
 }
 
-func (r *request) sendPrepare(pipeline *pgconn.Pipeline) {
-	pipeline.SendPrepare(r.name, r.sql, r.guessedTypes)
+func (a *attempt) sendPrepare(pipeline *pgconn.Pipeline) {
+	pipeline.SendPrepare(a.name, a.sql, a.guessedTypes)
 }
 
-func (r *request) sendPlan(pipeline *pgconn.Pipeline) {
-	sql := "EXECUTE " + r.name
-	if count := len(r.outcome.parameterTypes); count > 0 {
+func (a *attempt) sendPlan(pipeline *pgconn.Pipeline) {
+	sql := "EXECUTE " + a.name
+	if count := len(a.outcome.parameterTypes); count > 0 {
 		sql += " (NULL" + strings.Repeat(", NULL", count-1) + ")"
 	}
 	switch {
-	case r.executes:
-	case r.readsScans:
+	case a.executes:
+	case a.readsScans:
 		pipeline.SendQueryParams(preferIndexesSQL, nil, nil, nil, nil)
 		sql = "EXPLAIN (COSTS OFF, VERBOSE, FORMAT JSON) " + sql
 	default:
@@ -140,31 +135,31 @@ func (r *request) sendPlan(pipeline *pgconn.Pipeline) {
 	pipeline.SendQueryParams(sql, nil, nil, nil, nil)
 }
 
-// sendAll sends the requests in one round trip. A rollback after each request ends its error and releases its locks.
-func sendAll(ctx context.Context, conn *pgconn.PgConn, requests []*request, send func(*request, *pgconn.Pipeline)) error {
+// sendAll sends the attempts in one round trip. A rollback after each attempt ends its error and releases its locks.
+func sendAll(ctx context.Context, conn *pgconn.PgConn, all []*attempt, send func(*attempt, *pgconn.Pipeline)) error {
 	var parts []func(*pgconn.Pipeline)
-	for _, r := range requests {
-		parts = append(parts, func(p *pgconn.Pipeline) { send(r, p) }, connect.Queries("ROLLBACK TO dbbot"))
+	for _, a := range all {
+		parts = append(parts, func(p *pgconn.Pipeline) { send(a, p) }, connect.Queries("ROLLBACK TO dbbot"))
 	}
 
 	outcomes, err := connect.SendEach(ctx, conn, parts)
-	for i, r := range requests {
+	for i, a := range all {
 		result, rollback := outcomes[2*i], outcomes[2*i+1]
-		err = cmp.Or(err, r.storeResult(result.Description, result.Err), rollback.Err)
-		if err == nil && r.readsScans && result.Err == nil && result.Value != nil {
-			r.outcome.scans, err = parseScans(result.Value)
-			r.outcome.hasPlan = true
+		err = cmp.Or(err, a.storeResult(result.Description, result.Err), rollback.Err)
+		if err == nil && a.readsScans && result.Err == nil && result.Value != nil {
+			a.outcome.scans, err = parseScans(result.Value)
+			a.outcome.hasPlan = true
 		}
 	}
 	return err
 }
 
 // storeResult returns the error if it says nothing about the statement.
-func (r *request) storeResult(description *pgconn.StatementDescription, err error) error {
-	r.outcome.err = nil
+func (a *attempt) storeResult(description *pgconn.StatementDescription, err error) error {
+	a.outcome.err = nil
 	if description != nil {
-		r.outcome.parameterTypes = description.ParamOIDs
-		r.outcome.resultTypes = ops.Map(description.Fields, func(f pgconn.FieldDescription) resultType {
+		a.outcome.parameterTypes = description.ParamOIDs
+		a.outcome.resultTypes = ops.Map(description.Fields, func(f pgconn.FieldDescription) resultType {
 			return resultType{oid: f.DataTypeOID, modifier: f.TypeModifier}
 		})
 	}
@@ -175,9 +170,9 @@ func (r *request) storeResult(description *pgconn.StatementDescription, err erro
 	}
 
 	message, _ := apply.RedactServerError(refusal, "")
-	r.outcome.err = &ServerError{Code: refusal.Code, Message: message}
+	a.outcome.err = &ServerError{Code: refusal.Code, Message: message}
 	if slices.Contains(missingNameCodes, refusal.Code) {
-		r.outcome.missingName = sqltree.FindNameAt(r.sql, int(refusal.Position))
+		a.outcome.missingName = sqltree.FindNameAt(a.sql, int(refusal.Position))
 	}
 	return nil
 }

@@ -31,33 +31,30 @@ func scanCall(row pgx.CollectableRow) (c call, err error) {
 	return c, err
 }
 
-func (s *Snapshot) callAttempts() (attempts []attempt) {
+func (s *Snapshot) callAttempts() (attempts []*attempt) {
 	for i, c := range s.calls {
-		attempts = append(attempts, attempt{role: s.application.OwnerRole, sql: c.sql, outcome: &s.calls[i].outcome})
+		attempts = append(attempts, &attempt{role: s.application.OwnerRole, sql: c.sql, outcome: &s.calls[i].outcome})
 	}
 	return attempts
 }
 
-// listBrokenCalls returns one call for each function of which a call worked before the migration, and fails after it.
-// It expects the same calls in both lists.
-func listBrokenCalls(before, after []call) (broken []call) {
-	var failing, lackingColumn []call
+// listFailingCalls returns those that worked before the migration, and fail after it. It expects the same calls in both
+// lists.
+func listFailingCalls(before, after []call) (failing []call) {
 	for i, c := range after {
-		switch {
-		case !c.failsSince(before[i]):
-		case c.lacksResultColumn():
-			lackingColumn = append(lackingColumn, c)
-		default:
+		if c.failsSince(before[i]) {
 			failing = append(failing, c)
 		}
 	}
+	return failing
+}
 
-	for _, c := range slices.Concat(failing, lackingColumn) {
-		if !slices.ContainsFunc(broken, func(other call) bool { return other.function == c.function }) {
-			broken = append(broken, c)
-		}
-	}
-	return broken
+// chooseBrokenCalls returns one call for each function. It prefers one that has more than a lost column of its result.
+func chooseBrokenCalls(failing []call) []call {
+	others := slices.DeleteFunc(slices.Clone(failing), call.lacksResultColumn)
+	ordered := append(others, ops.Filter(failing, call.lacksResultColumn)...)
+	byFunction := ops.GroupBy(ordered, func(c call) string { return c.function })
+	return ops.Map(byFunction, func(calls []call) call { return calls[0] })
 }
 
 // wasPrepared reports whether the function still has the call's arguments and columns. PostgreSQL reads the body later.
@@ -94,31 +91,23 @@ func (c call) describeFailure() lint.Finding {
 }
 
 // listBrokenNamedCalls returns the functions that also fail for callers who name the arguments.
-func listBrokenNamedCalls(before, after []call) (functions []string) {
-	for i, c := range after {
-		if !c.isPositional && c.failsSince(before[i]) {
-			functions = append(functions, c.function)
-		}
-	}
-	return functions
+func listBrokenNamedCalls(failing []call) []string {
+	named := ops.Filter(failing, func(c call) bool { return !c.isPositional })
+	return ops.Map(named, func(c call) string { return c.function })
 }
 
 // findFunctionCallers returns the IDs of the recorded statements that name each dropped function. It returns nothing
 // unless all statements are known. They do not include the calls of procedures.
-func findFunctionCallers(workload Workload, before, after []call) map[string][]int64 {
+func findFunctionCallers(workload Workload, failing []call) map[string][]int64 {
 	if len(workload.listActiveRoles()) == 0 {
 		return nil
 	}
 
 	callers := map[string][]int64{}
-	for i, c := range after {
-		if !c.failsSince(before[i]) || !c.isFunction {
-			continue
-		}
-
+	for _, c := range failing {
 		isDropped := c.outcome.err.Code == pgerrcode.UndefinedFunction && !c.wasPrepared()
 		namesIt := func(s RecordedStatement) bool { return probe.HasWord(s.Text, c.function) }
-		if isDropped {
+		if isDropped && c.isFunction {
 			naming := ops.Filter(workload.Statements, namesIt)
 			callers[c.function] = ops.Map(naming, func(s RecordedStatement) int64 { return s.ID })
 		}

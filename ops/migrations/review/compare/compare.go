@@ -101,15 +101,20 @@ func (s *Snapshot) CompareWithPresent(ctx context.Context, conn *pgx.Conn) (Repo
 	report.Definitions = s.compareDefinitions(after)
 	report.ActiveRoles = s.application.Workload.listActiveRoles()
 	report.Findings = findDroppedData(s.tables, after.tables)
-	report.BrokenNamedCalls = listBrokenNamedCalls(s.calls, after.calls)
-	report.FunctionCallers = findFunctionCallers(s.application.Workload, s.calls, after.calls)
 
-	s.addFailures(&report, listBrokenCalls(s.calls, after.calls), after.probes.ListNewFailures(s.probes))
+	failingCalls := listFailingCalls(s.calls, after.calls)
+	report.BrokenNamedCalls = listBrokenNamedCalls(failingCalls)
+	report.FunctionCallers = findFunctionCallers(s.application.Workload, failingCalls)
+	s.addFailures(&report, chooseBrokenCalls(failingCalls), after.probes.ListNewFailures(s.probes))
 	report.RowChanges, report.UntriedCode = after.probes.ListRowChanges(s.probes), after.probes.ListUntried(s.probes, changedTables)
 
 	hasStatements := slices.ContainsFunc(s.statements, func(o outcome) bool { return o.wasTried && o.err == nil })
+	affectedTables := slices.Clone(changedTables)
 	pairs := pairTables(s.tables, after.tables)
 	for _, pair := range pairs {
+		if len(pair.listDroppedIndexes()) > 0 {
+			affectedTables = append(affectedTables, pair.before.Name)
+		}
 		report.LostKeys = append(report.LostKeys, pair.lookBehindView(after.tables).findLostKeys()...)
 		report.Findings = slices.Concat(report.Findings, pair.findShortSequences(), pair.compareView(after))
 		report.Findings = append(report.Findings, s.findKeptRules(after, pair)...)
@@ -145,7 +150,6 @@ func (s *Snapshot) CompareWithPresent(ctx context.Context, conn *pgx.Conn) (Repo
 	}
 	embeddings := findAmbiguousEmbeddings(s.tables, after.tables, s.application.Workload)
 	report.Findings = append(report.Findings, embeddings...)
-	affectedTables := slices.Concat(changedTables, listTablesWithDroppedIndexes(pairs))
 	report.Statements = compareStatements(s.application.Workload, s.statements, after.statements, affectedTables)
 	return report, nil
 }
@@ -200,7 +204,7 @@ func takeSnapshot(ctx context.Context, conn *pgx.Conn, application Application, 
 
 	s.database = &database
 	s.tables = listTables(&database)
-	s.relations = mapRelations(&database)
+	s.relations = ops.IndexBy(database.Relations, func(r catalog.Relation) string { return r.Key })
 	s.access = schema.NewAccessFacts(&database)
 	s.catalogue = probe.NewCatalogue(&database, application.Options)
 	if earlier != nil {

@@ -101,10 +101,9 @@ func (s *Snapshot) isFilteredBy(table, column, suffix string) bool {
 
 // isLeftOut reports whether an INSERT of the application relies on the default.
 func (s *Snapshot) isLeftOut(pair tablePair, c catalog.Column) bool {
-	workload := s.application.Workload
 	omitsColumn := func(insert *pg.InsertStmt) bool { return pair.omitsColumn(insert, c) }
 
-	return slices.ContainsFunc(findTableUses(workload, pair.before.Key), func(use tableUse) bool {
-		return workload.Statements[use.statement].IsRepeated() && slices.ContainsFunc(use.inserts, omitsColumn)
+	return slices.ContainsFunc(findTableUses(s.application.Workload, pair.before.Key), func(use tableUse) bool {
+		return use.IsRepeated() && slices.ContainsFunc(use.inserts, omitsColumn)
 	})
 }

@@ -42,11 +42,10 @@ func (s *Snapshot) hasRecordedDeletes(table string, visited map[string]bool) boo
 	}
 	visited[table] = true
 
-	workload := s.application.Workload
-	deletes := func(use tableUse) bool { return use.deletes && workload.Statements[use.statement].IsRepeated() }
+	deletes := func(use tableUse) bool { return use.deletes && use.IsRepeated() }
 	cascades := func(c catalog.Constraint) bool {
 		return c.OnDelete == "CASCADE" && s.hasRecordedDeletes(c.ReferencedTable, visited)
 	}
-	return slices.ContainsFunc(findTableUses(workload, TableKey(table)), deletes) ||
+	return slices.ContainsFunc(findTableUses(s.application.Workload, TableKey(table)), deletes) ||
 		slices.ContainsFunc(s.relations[table].Constraints, cascades)
 }

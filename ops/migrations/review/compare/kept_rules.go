@@ -22,19 +22,19 @@ func (s *Snapshot) findKeptRules(after *Snapshot, pair tablePair) (kept []lint.F
 	drops := findEmptyDrops(s.application.Migration, pair.before)
 	table := pair.after
 
-	if drops.constraint != "" {
+	if absent := drops[effects.Constraint]; absent != "" {
 		for _, name := range pair.listKeptConstraints() {
-			f := newKeptRuleFinding(table, "constraint", name, drops.constraint)
+			f := newKeptRuleFinding(table, "constraint", name, absent)
 			f.Why = "It still refuses what it refused before."
 			f.SaferSQL = fmt.Sprintf("ALTER TABLE %s DROP CONSTRAINT %s;", table.SQLName, sqltree.QuoteIdentifier(name))
 			kept = append(kept, f)
 		}
 	}
 
-	if drops.policy != "" {
+	if absent := drops[effects.Policy]; absent != "" {
 		oldPolicies := s.access.Tables[string(pair.before.Key)].Policies
 		for _, name := range listKeptPolicies(oldPolicies, after.access.Tables[string(table.Key)].Policies) {
-			f := newKeptRuleFinding(table, "policy", name, drops.policy)
+			f := newKeptRuleFinding(table, "policy", name, absent)
 			f.Why = "It allows more rows than the new policy, which therefore has no effect."
 			f.SaferSQL = fmt.Sprintf("DROP POLICY %s ON %s;", sqltree.QuoteIdentifier(name), table.SQLName)
 			kept = append(kept, f)
@@ -51,10 +51,9 @@ func newKeptRuleFinding(t table, kind, keptName, absentName string) lint.Finding
 	}
 }
 
-// emptyDrops has the names in the last DROP … IF EXISTS statements that found nothing on a table. Both may be empty.
-type emptyDrops struct{ constraint, policy string }
-
-func findEmptyDrops(migration []script.Statement, t table) (drops emptyDrops) {
+// findEmptyDrops returns, by the kind of object, the name in the last DROP … IF EXISTS that found nothing on a table.
+func findEmptyDrops(migration []script.Statement, t table) map[pg.ObjectType]string {
+	drops := map[pg.ObjectType]string{}
 	names := map[pg.ObjectType][]string{
 		effects.Constraint: ops.Map(t.Constraints, func(c catalog.Constraint) string { return c.Name }),
 		effects.Policy:     ops.Map(t.Policies, func(p catalog.Policy) string { return p.Name }),
@@ -65,11 +64,8 @@ func findEmptyDrops(migration []script.Statement, t table) (drops emptyDrops) {
 		case !t.Key.isNamedBy(e.Table):
 		case e.Is(effects.Create):
 			names[e.Object] = append(names[e.Object], e.Name)
-		case !e.Is(effects.Drop) || slices.Contains(names[e.Object], e.Name):
-		case e.Object == effects.Constraint:
-			drops.constraint = e.Name
-		case e.Object == effects.Policy:
-			drops.policy = e.Name
+		case e.Is(effects.Drop) && !slices.Contains(names[e.Object], e.Name):
+			drops[e.Object] = e.Name
 		}
 	}
 	return drops
@@ -92,8 +88,7 @@ func (t tablePair) listKeptConstraints() (names []string) {
 
 // replacesConstraint is true for another rule about the same columns, and for a unique key with further columns.
 func replacesConstraint(added, old catalog.Constraint) bool {
-	isMissing := func(number int) bool { return !slices.Contains(added.ColumnNumbers, number) }
-	if added.Kind != old.Kind || slices.ContainsFunc(old.ColumnNumbers, isMissing) {
+	if added.Kind != old.Kind || len(ops.Subtract(old.ColumnNumbers, added.ColumnNumbers)) > 0 {
 		return false
 	}
 

@@ -103,8 +103,7 @@ func (t tablePair) renameParts(key uniqueKey) []string {
 
 // isImpliedBy reports whether the other key refuses every duplicate that this key refuses.
 func (u uniqueKey) isImpliedBy(other uniqueKey) bool {
-	isFurtherPart := func(part string) bool { return !slices.Contains(u.Parts, part) }
-	hasFurtherPart := slices.ContainsFunc(other.Parts, isFurtherPart)
+	hasFurtherPart := len(ops.Subtract(other.Parts, u.Parts)) > 0
 	return !hasFurtherPart && (other.Condition == "" || other.Condition == u.Condition)
 }
 

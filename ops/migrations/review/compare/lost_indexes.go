@@ -116,13 +116,3 @@ func (s *Snapshot) findUnprovenReplacement(lost catalog.Index, scans []scan) str
 	}
 	return ""
 }
-
-// listTablesWithDroppedIndexes returns names without their schemas.
-func listTablesWithDroppedIndexes(pairs []tablePair) (names []string) {
-	for _, pair := range pairs {
-		if len(pair.listDroppedIndexes()) > 0 {
-			names = append(names, pair.before.Name)
-		}
-	}
-	return names
-}

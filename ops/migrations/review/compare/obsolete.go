@@ -67,10 +67,7 @@ func readUnknownNames(ctx context.Context, conn *pgx.Conn, names []string) ([]st
 		return nil, nil
 	}
 
-	rows, err := conn.Query(ctx, unknownNamesSQL, pgx.QueryExecModeExec, names)
-	if err != nil {
-		return nil, err
-	}
+	rows, _ := conn.Query(ctx, unknownNamesSQL, pgx.QueryExecModeExec, names) // the rows have the error
 	return pgx.CollectRows(rows, pgx.RowTo[string])
 }
 

@@ -13,7 +13,8 @@ import (
 func (s *Snapshot) findReplacedIndexes(after *Snapshot, pairs []tablePair) (keys []string) {
 	for _, pair := range pairs {
 		for _, old := range pair.listDroppedIndexes() {
-			if pair.hasReplacement(old) || s.isReplacedInPlans(after, pair, old) {
+			replaces := func(i catalog.Index) bool { return i.Replaces(old) }
+			if slices.ContainsFunc(pair.after.Indexes, replaces) || s.isReplacedInPlans(after, pair, old) {
 				keys = append(keys, schema.RelationKey(pair.before.Schema, old.Name))
 			}
 		}
@@ -25,10 +26,6 @@ func (t tablePair) listDroppedIndexes() []catalog.Index {
 	return ops.Filter(t.before.Indexes, func(old catalog.Index) bool {
 		return !slices.ContainsFunc(t.after.Indexes, func(i catalog.Index) bool { return i.OID == old.OID })
 	})
-}
-
-func (t tablePair) hasReplacement(old catalog.Index) bool {
-	return slices.ContainsFunc(t.after.Indexes, func(i catalog.Index) bool { return i.Replaces(old) })
 }
 
 // isReplacedInPlans reports whether recorded statements used the index, and all of them get one that is as good. Plans
@@ -72,8 +69,7 @@ func (s *Snapshot) isAsSelective(read, old scan, oldIndex catalog.Index) bool {
 		return false
 	}
 
-	searched := read.listSearchedColumns(s.findIndex(read))
-	return !slices.ContainsFunc(needed, func(column string) bool { return !slices.Contains(searched, column) })
+	return len(ops.Subtract(needed, read.listSearchedColumns(s.findIndex(read)))) == 0
 }
 
 // listSearchedColumns returns the leading columns of the index that the condition of the scan has.

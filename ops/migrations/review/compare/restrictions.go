@@ -51,8 +51,8 @@ func (r Restriction) MayRefuseValues() bool { return !r.OnlyWidens }
 
 // tableUse is a recorded statement that names a table.
 type tableUse struct {
+	RecordedStatement
 	statement int // index in the workload
-	text      string
 	deletes   bool
 	updates   bool
 	inserts   []*pg.InsertStmt
@@ -95,7 +95,7 @@ func (t tablePair) compareAcceptedValues(report *Report, workload Workload, outc
 
 	uses := findTableUses(workload, t.before.Key)
 	for _, c := range required {
-		switch column := t.checkInserts(c, workload, uses, outcomes); {
+		switch column := t.checkInserts(c, uses, outcomes); {
 		case len(column.OmittingIDs) > 0:
 			report.OmittedColumns = append(report.OmittedColumns, column)
 		case len(column.FillingIDs) > 0:
@@ -105,8 +105,8 @@ func (t tablePair) compareAcceptedValues(report *Report, workload Workload, outc
 
 	for _, r := range restrictions {
 		r.IsUsed = slices.ContainsFunc(uses, func(use tableUse) bool {
-			namesColumn := strings.Contains(use.text, strings.ToLower(r.Name))
-			return r.Kind == NewConstraint && use.writes() || r.Kind != NewConstraint && namesColumn && (use.writes() || r.Kind != NewNotNull)
+			isConcerned := r.Kind == NewConstraint || use.mentions(r.Name)
+			return isConcerned && (use.writes() || r.Kind == NewType || r.Kind == NewEnum)
 		})
 		r.OnlyWidens = t.onlyWidens(r)
 		report.Restrictions = append(report.Restrictions, r)
@@ -185,8 +185,8 @@ func findTableUses(workload Workload, table TableKey) (uses []tableUse) {
 	isTable := table.isNamedBy
 
 	for i, statement := range workload.Statements {
-		use := tableUse{statement: i, text: strings.ToLower(statement.Text)}
-		if !strings.Contains(use.text, strings.ToLower(name)) {
+		use := tableUse{RecordedStatement: statement, statement: i}
+		if !use.mentions(name) {
 			continue
 		}
 
@@ -210,29 +210,26 @@ func findTableUses(workload Workload, table TableKey) (uses []tableUse) {
 func listLiveUses(workload Workload, table TableKey) (uses []access.Use) {
 	for _, use := range findTableUses(workload, table) {
 		for _, privilege := range ops.Filter(schema.RowPrivileges, use.needs) {
-			uses = append(uses, access.Use{Role: workload.Statements[use.statement].Role, Table: string(table), Privilege: privilege})
+			uses = append(uses, access.Use{Role: use.Role, Table: string(table), Privilege: privilege})
 		}
 	}
 	return uses
 }
 
 // checkInserts finds out which INSERTs give the column a value. The others get an error.
-func (t tablePair) checkInserts(
-	c catalog.Column, workload Workload, uses []tableUse, outcomes []outcome,
-) lint.OmittedColumn {
+func (t tablePair) checkInserts(c catalog.Column, uses []tableUse, outcomes []outcome) lint.OmittedColumn {
 	found := lint.OmittedColumn{Key: string(t.after.Key) + "." + c.Name}
 	for _, use := range uses {
 		if len(use.inserts) == 0 {
 			continue
 		}
 
-		id := workload.Statements[use.statement].ID
 		if !slices.ContainsFunc(use.inserts, func(insert *pg.InsertStmt) bool { return t.omitsColumn(insert, c) }) {
-			found.FillingIDs = append(found.FillingIDs, id)
+			found.FillingIDs = append(found.FillingIDs, use.ID)
 			continue
 		}
 
-		found.OmittingIDs = append(found.OmittingIDs, id)
+		found.OmittingIDs = append(found.OmittingIDs, use.ID)
 		if result := &outcomes[use.statement]; result.err == nil {
 			column := Object{t.after.Key, c.Name}
 			message := fmt.Sprintf("it gives no value for %s, which is now required", column)

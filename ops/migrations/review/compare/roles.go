@@ -18,8 +18,8 @@ import (
 const EveryRole = "public"
 
 // tryAsRoles makes each attempt as its role. It returns the roles as which the session could not act.
-func (s *Snapshot) tryAsRoles(ctx context.Context, conn *pgx.Conn, attempts []attempt) (untried []string, err error) {
-	byRole := map[string][]attempt{}
+func (s *Snapshot) tryAsRoles(ctx context.Context, conn *pgx.Conn, attempts []*attempt) (untried []string, err error) {
+	byRole := map[string][]*attempt{}
 	for _, a := range attempts {
 		byRole[a.role] = append(byRole[a.role], a)
 	}
@@ -42,9 +42,9 @@ func (s *Snapshot) tryAsRoles(ctx context.Context, conn *pgx.Conn, attempts []at
 // switchRoleSQL returns no row if the session cannot act as the role.
 const switchRoleSQL = `SELECT pg_catalog.set_config('role', role, true) FROM pg_catalog.current_setting('dbbot.acting_role') role WHERE role <> ''`
 
-// tryAsRole makes the attempts in a transaction that it rolls back. PostgreSQL plans them for any values. Somebody has signed
-// in, because an error for a missing setting would hide other errors.
-func (s *Snapshot) tryAsRole(ctx context.Context, conn *pgx.Conn, role string, attempts []attempt) (wasTried bool, err error) {
+// tryAsRole makes the attempts in a transaction that it rolls back, and reports whether it could. PostgreSQL plans them
+// for any values. Somebody has signed in, because an error for a missing setting would hide other errors.
+func (s *Snapshot) tryAsRole(ctx context.Context, conn *pgx.Conn, role string, all []*attempt) (_ bool, err error) {
 	defer func() { err = cmp.Or(err, connect.ExecScript(ctx, conn, "ROLLBACK")) }()
 
 	options := s.application.Options
@@ -57,5 +57,5 @@ func (s *Snapshot) tryAsRole(ctx context.Context, conn *pgx.Conn, role string, a
 	if err := cmp.Or(err, outcomes[0].Err, outcomes[1].Err); err != nil || len(outcomes[0].Value) == 0 {
 		return false, err
 	}
-	return true, tryAll(ctx, conn.PgConn(), attempts)
+	return true, tryAll(ctx, conn.PgConn(), all)
 }

@@ -124,10 +124,6 @@ func (s *Snapshot) filterScans(scans []scan, table string) []scan {
 	return ops.Filter(scans, func(read scan) bool { return s.findRootTable(read.relation) == table })
 }
 
-func mapRelations(d *catalog.Database) map[string]catalog.Relation {
-	return ops.IndexBy(d.Relations, func(r catalog.Relation) string { return r.Key })
-}
-
 // listSearchedNames returns all views, and the tables that the migration names directly or through an index. Plans
 // are large, so dbbot reads only those of statements with these names. They are in lower case.
 func (s *Snapshot) listSearchedNames() (names []string) {

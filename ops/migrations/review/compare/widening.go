@@ -122,24 +122,14 @@ func impliesComparison(old, e *pg.A_Expr) bool {
 func listAllowedValues(e *pg.A_Expr) []string {
 	switch e.GetKind() {
 	case pg.A_Expr_Kind_AEXPR_OP:
-		return []string{formatExpression(e.GetRexpr())}
+		return []string{sqltree.ExpressionSQL(e.GetRexpr())}
 	case pg.A_Expr_Kind_AEXPR_OP_ANY:
-		return ops.Map(sqltree.WithoutCast(e.GetRexpr()).GetAArrayExpr().GetElements(), formatExpression)
+		return ops.Map(sqltree.WithoutCast(e.GetRexpr()).GetAArrayExpr().GetElements(), sqltree.ExpressionSQL)
 	}
 	return nil
 }
 
 func isSameExpression(a, b *pg.Node) bool {
-	text := formatExpression(a)
-	return text != "" && text == formatExpression(b)
-}
-
-// formatExpression returns a text for comparisons, or "" if the expression has none.
-func formatExpression(n *pg.Node) string {
-	if n == nil {
-		return ""
-	}
-
-	query := &pg.SelectStmt{TargetList: []*pg.Node{pg.MakeResTargetNodeWithVal(n, 0)}, Op: pg.SetOperation_SETOP_NONE}
-	return sqltree.Deparse(&pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: query}})
+	text := sqltree.ExpressionSQL(a)
+	return text != "" && text == sqltree.ExpressionSQL(b)
 }

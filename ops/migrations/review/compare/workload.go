@@ -87,6 +87,11 @@ type RecordedStatement struct {
 	Usage
 }
 
+// mentions ignores letter case, and is also true for a part of a word.
+func (r RecordedStatement) mentions(name string) bool {
+	return strings.Contains(strings.ToLower(r.Text), strings.ToLower(name))
+}
+
 // Usage is how often a statement has run. PostgreSQL does not record when it last ran.
 type Usage struct {
 	Calls           int64
@@ -138,10 +143,10 @@ func ReadWorkload(
 	return workload
 }
 
-func (s *Snapshot) statementAttempts() (attempts []attempt) {
+func (s *Snapshot) statementAttempts() (attempts []*attempt) {
 	for i, statement := range s.application.Workload.Statements {
 		sql := sqltree.RepairRecordedSyntax(statement.Text)
-		a := attempt{role: statement.Role, sql: sql, outcome: &s.statements[i]}
+		a := &attempt{role: statement.Role, sql: sql, outcome: &s.statements[i]}
 		if refresh := parseRefresh(sql); refresh != nil {
 			a.sql, a.executes = formatRefreshWithoutData(refresh), true
 		}
@@ -198,19 +203,15 @@ func compareStatements(workload Workload, before, after []outcome, changedTables
 		report.Checked++
 		hasSameTypes := slices.Equal(old.parameterTypes, present.parameterTypes) && slices.Equal(old.resultTypes, present.resultTypes)
 		hasWrongType := present.err != nil && present.err.Code == pgerrcode.DatatypeMismatch
+		// PostgREST writes the types of the columns into its text.
 		followsNewType := hasWrongType && sqltree.HasRequestBody(recorded.Text)
-		if present.err == nil && hasSameTypes || followsNewType { // PostgREST writes the types of the columns into its text
-			continue
-		}
 
-		statement := LiveStatement{RecordedStatement: recorded}
-		if present.err == nil {
-			report.Retyped = append(report.Retyped, statement)
-			continue
+		switch {
+		case present.err == nil && !hasSameTypes:
+			report.Retyped = append(report.Retyped, LiveStatement{RecordedStatement: recorded})
+		case present.err != nil && !followsNewType:
+			report.Failing = append(report.Failing, LiveStatement{RecordedStatement: recorded, Error: *present.err})
 		}
-
-		statement.Error = *present.err
-		report.Failing = append(report.Failing, statement)
 	}
 	return report
 }

@@ -59,18 +59,15 @@ func Compare(before, after *catalog.Database, migrationSQL []string) (changes []
 		changes = append(changes, pair.describe(mask))
 	}
 
-	tablesWithFewerPolicies := map[string]bool{}
 	for _, old := range dropped {
 		var pair objectPair
 		pair, created = takeSuccessor(old, created, mask)
 		changes = append(changes, pair.describe(mask))
-		if old.kind == Policy {
-			tablesWithFewerPolicies[old.key] = true
-		}
 	}
 
 	for _, o := range created {
-		if o.kind == Policy && tablesWithFewerPolicies[o.key] {
+		isPolicyOfSameTable := func(old *object) bool { return old.kind == Policy && old.key == o.key }
+		if o.kind == Policy && slices.ContainsFunc(dropped, isPolicyOfSameTable) {
 			changes = append(changes, objectPair{after: o}.describe(mask))
 		}
 	}

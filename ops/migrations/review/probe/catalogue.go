@@ -60,8 +60,7 @@ func (c *Catalogue) ListReaders(view string) []string {
 // HasNewUpdateChecks reports whether a table has a trigger or a constraint that its existing rows have never met.
 func (c *Catalogue) HasNewUpdateChecks(before *Catalogue, table string) bool {
 	old := listUpdateChecks(before.findRelation(table))
-	isNew := func(check string) bool { return !slices.Contains(old, check) }
-	return slices.ContainsFunc(listUpdateChecks(c.findRelation(table)), isNew)
+	return len(ops.Subtract(listUpdateChecks(c.findRelation(table)), old)) > 0
 }
 
 // listUpdateChecks identifies the triggers and the constraints that an existing row meets only in an UPDATE.

@@ -5,7 +5,9 @@ import (
 
 	"github.com/jackc/pgerrcode"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/pg/catalog"
 )
 
 // foreignKeyAction matches the statement with which PostgreSQL cascades a delete, in the context of an error.
@@ -34,10 +36,7 @@ func (e *Examination) isDeleteBlocked(p probePair) bool {
 func (e *Examination) isInTriggerOfOtherTable(p probePair) bool {
 	var tables []string
 	for _, frame := range functionFrame.FindAllStringSubmatch(p.after.Context, -1) {
-		for _, f := range e.Functions {
-			if f.Name != frame[1] {
-				continue
-			}
+		for _, f := range ops.Filter(e.Functions, func(f catalog.Function) bool { return f.Name == frame[1] }) {
 			for _, t := range e.triggers[f.OID] {
 				tables = append(tables, t.Table)
 			}

@@ -82,10 +82,8 @@ func (c Coverage) MayReachGap(statement string) bool {
 	}
 
 	words := listWords(statement)
-	hasAny := func(names ...string) bool {
-		return ops.ContainsAny(names, words)
-	}
-	return hasAny(c.ofReads...) || hasAny("insert", "update", "delete", "merge") && hasAny(c.ofWrites...)
+	mayWrite := ops.ContainsAny(words, []string{"insert", "update", "delete", "merge"})
+	return ops.ContainsAny(words, c.ofReads) || (mayWrite && ops.ContainsAny(words, c.ofWrites))
 }
 
 // ListMissedNames returns the objects whose absence has stopped a probe of something that the migration affects.

@@ -52,11 +52,11 @@ type migrationNames struct {
 // LimitToAffected omits the objects that no chain of names connects with the statements. PostgreSQL does not record
 // what a function's body uses, so each word counts as a use. If the statements may change anything, nothing is omitted.
 func (c *Catalogue) LimitToAffected(statements []script.Statement) {
-	names, isComplete := listNames(statements)
-	if !isComplete {
+	if len(statements) == 0 || slices.ContainsFunc(statements, mayChangeUnnamedObjects) {
 		return
 	}
 
+	names := collectNames(statements)
 	graph := c.buildNameGraph(names.functions)
 	affected := listReachable(names.changed, graph.users)
 	connected := slices.Concat(affected, names.mentioned, listReachable(names.cascading, graph.children))
@@ -153,24 +153,16 @@ func (n nameGraph) findUnneeded(names []string) map[string]bool {
 	return unneeded
 }
 
-// listNames returns false if the statements may change objects that they do not name.
-func listNames(statements []script.Statement) (names migrationNames, isComplete bool) {
-	for _, outer := range statements {
-		for _, s := range outer.ExecutedStatements() {
-			grant := s.Node.GetGrantStmt()
-			changesSchema := grant.GetTargtype() == pg.GrantTargetType_ACL_TARGET_ALL_IN_SCHEMA ||
-				grant.GetObjtype() == pg.ObjectType_OBJECT_SCHEMA
-			if changesSchema || !namingCommand.MatchString(s.Tag) || schema.RunsUnknownCode(s) {
-				return migrationNames{}, false
-			}
-
-			names.addStatement(s)
-		}
-	}
-	return names, len(statements) > 0
+// mayChangeUnnamedObjects reports whether the words of a statement may lack an object that it changes.
+func mayChangeUnnamedObjects(outer script.Statement) bool {
+	return slices.ContainsFunc(outer.ExecutedStatements(), func(s script.Statement) bool {
+		grant := s.Node.GetGrantStmt()
+		changesSchema := grant.GetTargtype() == pg.GrantTargetType_ACL_TARGET_ALL_IN_SCHEMA ||
+			grant.GetObjtype() == pg.ObjectType_OBJECT_SCHEMA
+		return changesSchema || !namingCommand.MatchString(s.Tag) || schema.RunsUnknownCode(s)
+	})
 }
 
-// collectNames is like listNames, but accepts all statements.
 func collectNames(statements []script.Statement) (names migrationNames) {
 	for _, outer := range statements {
 		for _, s := range outer.ExecutedStatements() {

@@ -74,26 +74,22 @@ func (c *Catalogue) isProbed(r catalog.Relation, o Options) bool {
 
 // findUsers returns the owners, and the roles that grants and policies name. PUBLIC counts only for relations.
 func (c *Catalogue) findUsers(d *catalog.Database, functions []catalog.Function) map[string]bool {
-	isUser := map[string]bool{}
+	getRole := func(g catalog.Grant) string { return g.Role }
+
+	var users []string
 	for _, f := range ops.Filter(functions, func(f catalog.Function) bool { return f.HasOwnGrants }) {
-		for _, grant := range f.Grants {
-			isUser[grant.Role] = true
-		}
+		users = append(users, ops.Map(f.Grants, getRole)...)
 	}
 	for _, policy := range listPolicies(d) {
-		for _, role := range policy.Roles {
-			isUser[role] = true
-		}
+		users = append(users, policy.Roles...)
 	}
-	delete(isUser, "")
+	users = ops.Subtract(users, []string{""})
 
 	for _, r := range c.Relations {
-		isUser[r.Owner] = true
-		for _, grant := range slices.Concat(r.Grants, r.ColumnGrants) {
-			isUser[grant.Role] = true
-		}
+		users = append(users, r.Owner)
+		users = append(users, ops.Map(slices.Concat(r.Grants, r.ColumnGrants), getRole)...)
 	}
-	return isUser
+	return ops.NewSet(users)
 }
 
 func listRoles(d *catalog.Database, o Options, isUser map[string]bool) (names []string) {

@@ -1,7 +1,6 @@
 package summary
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -14,21 +13,16 @@ const maxListedNames = 4
 // ListChanges returns a line for each kind of change: "Create tables tags, labels". Deletions come first, and then new
 // tables. The last line counts the changes that have no room, and those that only complete a new object.
 func (s Summary) ListChanges(maxLines int) (lines []string) {
-	changes := mergeReplacements(s.changes)
-	markPartsOfDefinitions(changes)
-	slices.SortStableFunc(changes, func(a, b tableChange) int {
-		return cmp.Or(cmp.Compare(a.listPriority(), b.listPriority()), cmp.Compare(a.rank(), b.rank()))
-	})
-
+	changes := s.sortChanges(tableChange.listPriority)
 	kinds := ops.GroupBy(changes, func(c tableChange) string { return wordings[c.action].present + " " + c.noun })
-	var others []change
+	var others []tableChange
 	for i, kind := range kinds {
 		hasRoom := len(lines) < maxLines-1 || (i == len(kinds)-1 && len(others) == 0)
 		if hasRoom && kind[0].rank() < comment {
 			lines = append(lines, formatKind(kind))
 			continue
 		}
-		others = append(others, ops.Map(kind, func(c tableChange) change { return c.change })...)
+		others = append(others, kind...)
 	}
 
 	if len(others) > 0 {

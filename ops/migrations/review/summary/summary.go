@@ -70,27 +70,15 @@ func (s Summary) DeletesData() bool {
 }
 
 // formatCounts returns the number of changes of each kind: "1 dropped column, 2 new tables".
-func formatCounts(changes []change) string {
-	var kinds []change
-	countByKind := map[change]int{}
-	for _, c := range changes {
-		kind := change{action: c.action, noun: c.noun}
-		if countByKind[kind] == 0 {
-			kinds = append(kinds, kind)
-		}
-		countByKind[kind]++
-	}
+func formatCounts(changes []tableChange) string {
+	kinds := ops.GroupBy(changes, func(c tableChange) change { return change{action: c.action, noun: c.noun} })
 
 	var counts []string
-	others := 0
-	for i, kind := range kinds {
-		count := countByKind[kind]
-		if i >= maxCountedKinds {
-			others += count
-			continue
-		}
-		noun := ops.Plural(count, kind.noun, pluralOf(kind.noun))
-		counts = append(counts, fmt.Sprintf(wordings[kind.action].countFormat, count, noun))
+	others := len(changes)
+	for _, kind := range kinds[:min(len(kinds), maxCountedKinds)] {
+		noun := ops.Plural(len(kind), kind[0].noun, pluralOf(kind[0].noun))
+		counts = append(counts, fmt.Sprintf(wordings[kind[0].action].countFormat, len(kind), noun))
+		others -= len(kind)
 	}
 
 	if others > 0 {

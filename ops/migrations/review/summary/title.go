@@ -20,15 +20,21 @@ func (s Summary) PastTitle(fallback string) string {
 	return cmp.Or(s.formatTitle(func(w wording) string { return w.past }), fallback)
 }
 
-func (s Summary) formatTitle(verbOf func(wording) string) string {
+// sortChanges puts the lowest priority first, and within a priority the most harmful kind of change.
+func (s Summary) sortChanges(priority func(tableChange) int) []tableChange {
 	changes := mergeReplacements(s.changes)
+	markPartsOfDefinitions(changes)
+	slices.SortStableFunc(changes, func(a, b tableChange) int {
+		return cmp.Or(cmp.Compare(priority(a), priority(b)), cmp.Compare(a.rank(), b.rank()))
+	})
+	return changes
+}
+
+func (s Summary) formatTitle(verbOf func(wording) string) string {
+	changes := s.sortChanges(tableChange.priority)
 	if len(changes) == 0 {
 		return ""
 	}
-	markPartsOfDefinitions(changes)
-	slices.SortStableFunc(changes, func(a, b tableChange) int {
-		return cmp.Or(cmp.Compare(a.priority(), b.priority()), cmp.Compare(a.rank(), b.rank()))
-	})
 
 	worst, others := changes[0], changes[1:]
 	title, otherCount := worst.formatPhrase(verbOf), len(others)
@@ -52,12 +58,7 @@ func chooseSecondChange(worst tableChange, others []tableChange) (second tableCh
 	if len(others) == 1 {
 		return others[0], true
 	}
-
-	i := slices.IndexFunc(others, func(c tableChange) bool { return c.table != "" })
-	if worst.table != "" || i < 0 {
-		return tableChange{}, false
-	}
-	return others[i], true
+	return ops.Find(others, func(c tableChange) bool { return worst.table == "" && c.table != "" })
 }
 
 func formatOtherChanges(count int) string {
@@ -163,15 +164,11 @@ func (c change) addsConstraint() bool {
 
 // formatPhrase adds the table to a name that does not include it.
 func (t tableChange) formatPhrase(verbOf func(wording) string) string {
-	phrase := t.change.formatPhrase(verbOf)
+	phrase := strings.TrimSpace(verbOf(wordings[t.action]) + " " + t.noun + " " + ops.PrintableName(t.name))
 	isNamedAlone := t.action != dropRule && t.action != drop && (t.noun == "policy" || t.noun == "trigger")
 	isNamedConstraint := isConstraintNoun(t.noun) && t.name != formatUnnamedConstraint(t.table)
 	if t.table != "" && (isNamedAlone || isNamedConstraint) {
 		return phrase + " on " + ops.PrintableName(t.table)
 	}
 	return phrase
-}
-
-func (c change) formatPhrase(verbOf func(wording) string) string {
-	return strings.TrimSpace(verbOf(wordings[c.action]) + " " + c.noun + " " + ops.PrintableName(c.name))
 }
