@@ -3,6 +3,7 @@ package compare
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -13,6 +14,8 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/review/access"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/probe"
+	"github.com/dbbot/dbbot/ops/pg/catalog"
+	"github.com/dbbot/dbbot/ops/pg/sqltree"
 )
 
 // addBrokenCalls adds a finding for each call. A lost result column is only a note if its function fails anyway.
@@ -109,4 +112,46 @@ func describeCause(f probe.Failure) string {
 		return name + " calls " + missing[1] + ", which it cannot find"
 	}
 	return name + " uses " + missing[2] + ", which it cannot find"
+}
+
+// findOldNamesInTriggers returns the dropped and renamed columns that a trigger still names in a string, for example
+// as a key of JSON. PostgreSQL raises no error for that. It omits a table whose trigger is known to fail.
+func (t tablePair) findOldNamesInTriggers(known []lint.Finding) (findings []lint.Finding) {
+	key := string(t.after.Key)
+	isFailure := func(f lint.Finding) bool { return f.Rule == lint.BrokenCodeRule && f.Table == key }
+	if slices.ContainsFunc(known, isFailure) {
+		return nil
+	}
+
+	for _, old := range t.before.Columns {
+		newName := t.findColumnAfter(old.Number).Name
+		needsColumn := func(trigger catalog.Trigger) bool { return needsOldName(trigger, old.Name, newName) }
+		if newName == old.Name || !slices.ContainsFunc(t.after.Triggers, needsColumn) {
+			continue
+		}
+
+		name := ops.PrintableName(old.Name)
+		f := lint.Finding{Rule: lint.BrokenCodeRule, Level: lint.Warning, Table: key, Name: old.Name}
+		f.Message = fmt.Sprintf("A trigger on %s still names %s in a string.", t.after.Key, name)
+		f.Why = "It may stop working without an error."
+		findings = append(findings, f)
+	}
+	return findings
+}
+
+// needsOldName gets an empty new name for a dropped column. That only matters to code that reads its value.
+func needsOldName(trigger catalog.Trigger, oldName, newName string) bool {
+	_, arguments, _ := strings.Cut(trigger.Definition, " EXECUTE FUNCTION ")
+	code := arguments + " " + sqltree.RemoveComments(trigger.FunctionSource)
+	literal := ops.QuoteLiteral(oldName)
+
+	switch {
+	case !trigger.IsEnabled || !strings.Contains(code, literal):
+		return false
+	case newName != "":
+		return !probe.HasWord(code, newName)
+	}
+
+	isRead, _ := regexp.MatchString(`(->>?|\?) ?`+regexp.QuoteMeta(literal), code)
+	return isRead || strings.Contains(arguments, literal)
 }

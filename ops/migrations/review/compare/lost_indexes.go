@@ -5,6 +5,8 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrations/review/probe"
 	"github.com/dbbot/dbbot/ops/pg/catalog"
 	"github.com/dbbot/dbbot/ops/pg/sqltree"
 )
@@ -115,4 +117,145 @@ func (s *Snapshot) findUnprovenReplacement(lost catalog.Index, scans []scan) str
 		}
 	}
 	return ""
+}
+
+// findLostForeignKeyIndexes returns the indexes with which recorded deletes find the rows that refer to a deleted one.
+// Their plans do not show that search. The snapshot is the one after the migration.
+func (s *Snapshot) findLostForeignKeyIndexes(pairs []tablePair) (lost []lint.LostIndex) {
+	for _, pair := range pairs {
+		for _, key := range pair.after.ListConstraints(catalog.ForeignKey) {
+			serves := func(index catalog.Index) bool { return servesForeignKey(index, key) }
+			index, hadIndex := ops.Find(pair.before.Indexes, serves)
+			if !hadIndex || slices.ContainsFunc(pair.after.Indexes, serves) {
+				continue
+			}
+
+			if referenced := key.ReferencedTable; s.hasRecordedDeletes(referenced, map[string]bool{}) {
+				table := string(pair.after.Key)
+				lost = append(lost, lint.LostIndex{Table: table, Name: index.Name, ReferencedTable: referenced})
+			}
+		}
+	}
+	return lost
+}
+
+func servesForeignKey(index catalog.Index, key catalog.Constraint) bool {
+	first := index.Columns[0]
+	hasAllReferences := !index.Partial || index.Condition == sqltree.QuoteIdentifier(first)+" IS NOT NULL"
+	return index.Valid && hasAllReferences && slices.Contains(key.Columns, first)
+}
+
+// hasRecordedDeletes also follows ON DELETE CASCADE.
+func (s *Snapshot) hasRecordedDeletes(table string, visited map[string]bool) bool {
+	if visited[table] {
+		return false
+	}
+	visited[table] = true
+
+	deletes := func(use tableUse) bool { return use.deletes && use.IsRepeated() }
+	cascades := func(c catalog.Constraint) bool {
+		return c.OnDelete == "CASCADE" && s.hasRecordedDeletes(c.ReferencedTable, visited)
+	}
+	return slices.ContainsFunc(findTableUses(s.application.Workload, TableKey(table)), deletes) ||
+		slices.ContainsFunc(s.relations[table].Constraints, cascades)
+}
+
+// findReplacedIndexes returns the keys of the dropped indexes whose work others do, as the catalogue or the plans show.
+func (s *Snapshot) findReplacedIndexes(after *Snapshot, pairs []tablePair) (keys []string) {
+	for _, pair := range pairs {
+		for _, old := range pair.listDroppedIndexes() {
+			replaces := func(i catalog.Index) bool { return i.Replaces(old) }
+			if slices.ContainsFunc(pair.after.Indexes, replaces) || s.isReplacedInPlans(after, pair, old) {
+				keys = append(keys, schema.RelationKey(pair.before.Schema, old.Name))
+			}
+		}
+	}
+	return keys
+}
+
+func (t tablePair) listDroppedIndexes() []catalog.Index {
+	return ops.Filter(t.before.Indexes, func(old catalog.Index) bool {
+		return !slices.ContainsFunc(t.after.Indexes, func(i catalog.Index) bool { return i.OID == old.OID })
+	})
+}
+
+// isReplacedInPlans reports whether recorded statements used the index, and all of them get one that is as good. Plans
+// without values show all uses only of a plain index.
+func (s *Snapshot) isReplacedInPlans(after *Snapshot, pair tablePair, old catalog.Index) bool {
+	if !old.IsPlain() || s.mayHaveUnplannedUses(after, pair, old) {
+		return false
+	}
+
+	key := string(pair.before.Key)
+	isUsed := false
+	for i := range s.statements {
+		present := after.filterScans(after.statements[i].scans, key)
+		searchesWithoutIndex := func(read scan) bool {
+			return after.judgeExtent(read) > matchingRows && read.hasColumn(read.filter, old.Columns[0], "")
+		}
+		if slices.ContainsFunc(present, searchesWithoutIndex) {
+			return false
+		}
+
+		for _, read := range s.filterScans(s.statements[i].scans, key) {
+			if read.index != old.Name || s.judgeExtent(read) == allRows {
+				continue
+			}
+
+			isAsGood := func(other scan) bool { return after.isAsSelective(other, read, old) }
+			if !slices.ContainsFunc(present, isAsGood) {
+				return false
+			}
+			isUsed = true
+		}
+	}
+	return isUsed
+}
+
+// isAsSelective reports whether a scan searches its index by all columns by which the old scan searched, and needs no
+// new sort before a LIMIT.
+func (s *Snapshot) isAsSelective(read, old scan, oldIndex catalog.Index) bool {
+	needed := old.listSearchedColumns(oldIndex)
+	if len(needed) == 0 || read.alias != old.alias || read.isLimited != old.isLimited {
+		return false
+	}
+
+	return len(ops.Subtract(needed, read.listSearchedColumns(s.findIndex(read)))) == 0
+}
+
+// listSearchedColumns returns the leading columns of the index that the condition of the scan has.
+func (s scan) listSearchedColumns(index catalog.Index) []string {
+	for position, column := range index.Columns {
+		if column == "" || !s.hasColumn(s.indexCondition, column, "") {
+			return index.Columns[:position]
+		}
+	}
+	return index.Columns
+}
+
+// mayHaveUnplannedUses reports whether a foreign key, code in the database or a statement without a plan may need the
+// index.
+func (s *Snapshot) mayHaveUnplannedUses(after *Snapshot, pair tablePair, old catalog.Index) bool {
+	for _, key := range pair.after.ListConstraints(catalog.ForeignKey) {
+		serves := func(index catalog.Index) bool { return servesForeignKey(index, key) }
+		if serves(old) && !slices.ContainsFunc(pair.after.Indexes, serves) {
+			return true
+		}
+	}
+
+	name := pair.before.Name
+	for object, code := range after.catalogue.Code {
+		if object != name && probe.HasWord(code, name) {
+			return true
+		}
+	}
+
+	workload := s.application.Workload
+	for i, statement := range workload.Statements {
+		hasPlans := s.statements[i].hasPlan && after.statements[i].hasPlan
+		if !hasPlans && statement.IsRepeated() && probe.HasWord(statement.Text, name) {
+			return true
+		}
+	}
+	return workload.countUnknownUses([]string{name}) > 0
 }

@@ -141,3 +141,11 @@ var (
 func WaitsForResponse(code string) bool {
 	return responseRead.MatchString(queuedRequest.ReplaceAllString(code, ""))
 }
+
+//go:embed sql/supabase.sql
+var supabaseSQL string
+
+// BuildSupabaseSQL gives an empty database the schemas of a new Supabase project.
+func BuildSupabaseSQL() string {
+	return supabaseSQL + BuildInstallSQL(Extension{Name: "supabase_vault", Schema: "vault"})
+}
