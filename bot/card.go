@@ -61,8 +61,11 @@ type CardBuilds struct {
 
 // CardRehearsal is the result of a change on a copy of the rows.
 type CardRehearsal struct {
-	Section     answer.Section
-	LeasedUntil time.Time `json:",omitzero"` // a process is rehearsing it and renews this time; zero when Section is the result
+	Section answer.Section
+	Facts   []answer.Section `json:",omitempty"` // they replace estimates of the plan
+
+	// LeasedUntil is renewed by the process that rehearses the request. It is zero when Section is the result.
+	LeasedUntil time.Time `json:",omitzero"`
 }
 
 // Encode returns the JSON that the outbox stores with the card.
@@ -94,7 +97,7 @@ func (c CardSupplement) cardFacts(r approval.Request) (facts requests.CardFacts)
 	facts.Undos = c.Undos
 	facts.IsUndone = c.IsUndone
 	if c.Rehearsal != nil {
-		facts.Rehearsal = &c.Rehearsal.Section
+		facts.Rehearsal = append([]answer.Section{c.Rehearsal.Section}, c.Rehearsal.Facts...)
 	}
 	if c.CheckCount > 0 && c.Section.Title != "" { // a check without data leaves no section
 		facts.FollowUp = &c.Section

@@ -11,7 +11,7 @@ import (
 	"github.com/dbbot/dbbot/bot/blockkit"
 	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/commands/migrations"
+	"github.com/dbbot/dbbot/commands/migrations/wording"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/rules/approval"
@@ -37,7 +37,8 @@ func TestWholeSQLStatementIsShownOnCardInThreadOrAsFile(t *testing.T) {
 			t.Fatal(problem)
 		}
 	})
-	longest := strings.Repeat("UPDATE;\n", 10_000) + strings.Repeat("x", migrations.MaxShownSQLBytes-80_000) + ", role = 'administrator'"
+	filler := strings.Repeat("x", wording.MaxShownSQLBytes-80_000)
+	longest := strings.Repeat("UPDATE;\n", 10_000) + filler + ", role = 'administrator'"
 	if problem := findUnreadableEnd(b, longest, 1); problem != "" {
 		t.Error(problem)
 	}

@@ -134,8 +134,9 @@ func (f fakeTools) CanRehearseOnRows(r approval.Request) bool {
 	return f.funcs.rehearsals.CanRehearse(r)
 }
 
-func (f fakeTools) RehearseOnRows(ctx context.Context, r approval.Request) (answer.Section, bool) {
-	return f.funcs.rehearsals.Rehearse(ctx, r)
+func (f fakeTools) RehearseOnRows(ctx context.Context, r approval.Request) ([]answer.Section, bool) {
+	result, isComplete := f.funcs.rehearsals.Rehearse(ctx, r)
+	return []answer.Section{result}, isComplete
 }
 
 func (f fakeTools) ReleaseNewestMigratedBuild(

@@ -125,7 +125,7 @@ func (s *Scheduler) rehearseAndUpdateCard(ctx context.Context, id approval.Reque
 	if !isComplete || wasDecided {
 		return nil
 	}
-	_, err = updateCardRehearsal(ctx, state, id, lease, bot.CardRehearsal{Section: result})
+	_, err = updateCardRehearsal(ctx, state, id, lease, bot.CardRehearsal{Section: result[0], Facts: result[1:]})
 	return err
 }
 

@@ -56,7 +56,8 @@ type MigrationTools interface {
 	TrackDrift(ctx context.Context, target ops.Target, auditCreation func() error) (planner.Drift, error)
 	CanRehearseOnRows(approval.Request) bool
 	NeedsRowRehearsal(context.Context, approval.Request) (bool, error)
-	RehearseOnRows(context.Context, approval.Request) (result answer.Section, isComplete bool)
+	// RehearseOnRows returns at least one section.
+	RehearseOnRows(context.Context, approval.Request) (result []answer.Section, isComplete bool)
 }
 
 // ReleaseTools is what the scheduler uses of releases.Tools.

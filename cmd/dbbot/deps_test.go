@@ -120,7 +120,6 @@ func TestBlockKitDependsOnlyOnTypesOfMessages(t *testing.T) {
 	}
 }
 
-// Package checks judges what ops/status/postgres has read.
 func TestPostgresDoesNotDependOnItsChecks(t *testing.T) {
 	t.Parallel()
 	if slices.Contains(listDependencies(listOwnImports(t), "ops/status/postgres"), "ops/status/postgres/checks") {
@@ -146,7 +145,9 @@ func listDependencies(importsByPackage map[string][]string, from string) []strin
 var commandPackages = []string{
 	"commands/answer", "commands/command", "commands/parse", "commands/databases", "commands/requests",
 	"commands/savedrows",
-	"commands/backups", "commands/restores", "commands/migrations", "commands/rows", "commands/releases",
+	"commands/backups", "commands/restores",
+	"commands/migrations/wording", "commands/migrations/proposal", "commands/migrations/render", "commands/migrations",
+	"commands/rows", "commands/releases",
 	"commands/problems",
 	"commands/incidents", "commands/causes/errorfacts", "commands/causes", "commands/limits", "commands/weekly",
 	"commands/losses", "commands/queries", "commands/overview", "commands",

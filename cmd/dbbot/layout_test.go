@@ -51,3 +51,18 @@ func TestRepositoryRootHasOnlyKnownEntries(t *testing.T) {
 		}
 	}
 }
+
+// Package checks judges what ops/status/postgres has read.
+func TestRenderingOfProposalsReadsNoEvidence(t *testing.T) {
+	t.Parallel()
+	imports := listOwnImports(t)["commands/migrations/render"]
+	if !slices.Contains(imports, "commands/migrations/proposal") {
+		t.Fatalf("imports = %q, want the proposal among them", imports)
+	}
+
+	for _, to := range imports {
+		if strings.HasPrefix(to, "ops/migrations") {
+			t.Errorf("render imports %s: let package proposal decide", to)
+		}
+	}
+}

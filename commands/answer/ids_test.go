@@ -290,7 +290,7 @@ func literalsOfType(literal *ast.CompositeLit, typeName string) (found []*ast.Co
 				found = append(found, inner)
 			}
 		}
-	case "map[" + typeName + "]" + typeName:
+	case "map[" + typeName + "]" + typeName, "map[access.Effect]" + typeName, "map[harm.Detector]" + typeName:
 		for _, element := range literal.Elts {
 			if inner, ok := element.(*ast.KeyValueExpr).Value.(*ast.CompositeLit); ok {
 				found = append(found, inner)

@@ -116,7 +116,8 @@ type Section struct {
 	ID        string   `json:",omitempty"`
 	MergedIDs []string `json:",omitempty"` // of the sections that were merged into this one
 	// Subject identifies the harm in a paragraph of a plan, so that a later rehearsal can replace it. It may be empty.
-	Subject string `json:",omitempty"`
+	Subject    string `json:",omitempty"`
+	IsMeasured bool   `json:",omitempty"` // on the present rows, so no rehearsal replaces it
 	// Forecast is that harm in the words of a title, if it is among the worst: "loses data". See FormatForecast.
 	Forecast string `json:",omitempty"`
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations/wording"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/release"
@@ -236,7 +237,7 @@ func (d DatabaseMigrations) newAcceptDifferencesEdit(accepted differences) histo
 	if len(objects) > 0 {
 		names := strings.Join(planner.DescribeObjects(objects), "\n")
 		e.view.AddCode("Objects", names)
-		addReadableSQL(e.view.Short, names)
+		wording.AddReadableSQL(e.view.Short, names)
 	}
 	return e
 }

@@ -102,83 +102,6 @@ func (b backupRequirement) checkFulfilled() error {
 	return nil
 }
 
-// section describes the newest backup. irreversible are the migrations that only a backup can undo. The result is nil if there is
-// neither a backup store nor such a migration.
-func (b backupRequirement) section(irreversible []string, onlyBackup string) *answer.Section {
-	s := &answer.Section{ID: "backup", Title: "Backup"}
-	switch {
-	case b.storeError != nil:
-		s.Severity, s.Summary = ops.Unknown, answer.PlainText("the backup store could not be read: "+answer.ErrorText(b.storeError))
-	case b.usesLocalFolder():
-		s.Summary = answer.PlainText("no backup store is configured")
-	case !b.hasStore && len(irreversible) == 0:
-		return nil
-	case !b.hasStore:
-		s.Summary, s.Severity = answer.PlainText("none: no backup store is configured"), ops.Warning
-	default:
-		s.Summary, s.Severity = backups.DescribeNewestVerified(b.newestVerified, b.rule.RequireBackup, b.now)
-	}
-	if b.rule.Backup == policy.BeforeMigration {
-		if b.newestVerified == nil && b.storeError == nil {
-			s.Severity = ops.NoSeverity
-		}
-		s.Lines = append(s.Lines, answer.PlainText(b.announceBackup()+" If that fails, nothing is run."))
-	}
-	if len(irreversible) == 0 {
-		isRequired := (b.rule.Backup == policy.BeforeMigration && !b.isOnlyForLoss) || b.rule.RequireBackup > 0
-		if !isRequired && s.Severity > ops.OK { // the state of the backups is no risk of this plan
-			s.Severity = ops.NoSeverity
-		}
-		return s
-	}
-	onlyBackupUndoes := onlyBackup + " " + answer.JoinNames(irreversible) + ": "
-	switch {
-	case b.rule.Backup == policy.BeforeMigration:
-		s.Lines = append(s.Lines, answer.PlainText(onlyBackupUndoes+"the one that dbbot takes first."))
-	case len(b.lackedTables) > 0:
-		s.Severity = ops.Critical
-		s.Lines = append(s.Lines, answer.Textf("%s %s. %s",
-			onlyBackup, answer.JoinNames(irreversible), b.describeLackedRows()))
-	case b.newestVerified != nil:
-		restore := answer.LiteralSpan("/db restore " + command.QuoteArg(string(b.newestVerified.ID)) + " over " + command.QuoteArg(b.database))
-		s.Lines = append(s.Lines, answer.Textf("%s%v. All changes since the backup are lost.", onlyBackupUndoes, restore))
-	case b.hasStore && b.storeError == nil:
-		s.Lines = append(s.Lines, answer.Textf("%stake one with %v.", onlyBackupUndoes, answer.LiteralSpan("/db backup now "+command.QuoteArg(b.database))))
-	}
-	return s
-}
-
-// requirementSections are the sections of a plan about its backup, its restore point, and additional approvals.
-func (m migrationPreview) requirementSections() []*answer.Section {
-	irreversible := m.stepsThatOnlyBackupUndoes()
-	restorePoint := restorePointSection(m.backup.restorePoint, irreversible)
-	if m.hasProvedReverse() || m.backup.rule.Backup == policy.BeforeMigration {
-		restorePoint = restorePointSection(m.backup.restorePoint, nil)
-	}
-	if restorePoint != nil {
-		irreversible = nil // the restore point undoes them
-	}
-	sections := []*answer.Section{restorePoint, m.backup.section(irreversible, m.nameBackupAsWayBack())}
-	if m.backup.localCopyErr != nil {
-		p := m.noCopyParagraph()
-		sections[1] = &answer.Section{
-			ID:       "backup",
-			Title:    "Backup",
-			Severity: p.Severity,
-			Summary:  p.Summary,
-			Lines:    p.Lines,
-		}
-	}
-	if usual := m.backup.rule.Approve; m.Harms.NeedsMoreApprovals() && usual.ForSeverity(true) != usual {
-		sections = append(sections, &answer.Section{
-			ID: "more_approvals", Title: "More approvals", Severity: ops.Critical,
-			Summary: answer.Textf("dbbot found severe problems, so %d must approve, not %d",
-				usual.ForSeverity(true).Count, usual.Count),
-		})
-	}
-	return sections
-}
-
 // previewRestorePointOrRequireBackup asks the provider which restore point it would create. If the provider can create none, previewRestorePointOrRequireBackup
 // changes the rule, so that dbbot takes a backup instead.
 func (t Tools) previewRestorePointOrRequireBackup(ctx context.Context, target ops.Target, rule *policy.Rule) (p backups.ProviderBackups) {
@@ -199,30 +122,6 @@ func plannedPointOf(p backups.ProviderBackups) *plannedRestorePoint {
 		return nil
 	}
 	return &plannedRestorePoint{Service: p.Past.Service, Kind: p.Past.NewPointKind}
-}
-
-// restorePointSection describes the restore point that the provider will create before the migration. It returns nil if there will
-// be none.
-func restorePointSection(p backups.ProviderBackups, irreversible []string) *answer.Section {
-	if p.Past.NewPointKind == restorepoint.NoPoint {
-		return nil
-	}
-
-	kind := "a snapshot of "
-	if p.Past.NewPointKind == restorepoint.TimePoint {
-		kind = "a point in time of "
-	}
-
-	lines := answer.NonEmptyLines("If that fails, nothing is run. Afterwards you can view or restore the earlier data.")
-	if len(irreversible) > 0 {
-		lines = append(lines, answer.PlainText("Only this can undo "+answer.JoinNames(irreversible)+"."))
-	}
-
-	return &answer.Section{
-		ID: "restore_point", Title: "Restore point", Severity: ops.OK,
-		Summary: answer.PlainText(kind + p.Past.Scope + " at " + p.Past.Service + ", created first"),
-		Lines:   lines,
-	}
 }
 
 // RecoveryPlan is the backup and the restore point that dbbot creates before a change.

@@ -88,8 +88,8 @@ func TestMigrationPlanDescribesNewestBackup(t *testing.T) {
 			"first",
 			policy.Rule{Backup: policy.BeforeMigration},
 			&FakeRequiredBackups{},
-			"Backup: there is no verified backup\n  dbbot first takes a backup. If that fails, nothing is run.\n  " +
-				oneWay + "the one that dbbot takes first.",
+			"Backup: there is no verified backup\n  If the backup before the run fails, nothing is run.\n  " +
+				oneWay + "the one that dbbot takes first.\n  dbbot first takes a backup.",
 		},
 		{
 			"severe",

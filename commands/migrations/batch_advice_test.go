@@ -7,7 +7,6 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/requests"
-	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 )
@@ -62,15 +61,12 @@ func TestOlderPlanWithBatchAdviceStillNeedsForm(t *testing.T) {
 	}
 }
 
-func TestBatchAdviceStaysUnlessRehearsalMakesItUseless(t *testing.T) {
+func TestBatchAdviceIsOnlyInThePlan(t *testing.T) {
+	const advice = "/db run line of the full plan"
 	r := planWithBatchAdvice(t, backfill)
-	for severity, want := range map[ops.Severity]bool{
-		ops.NoSeverity: true, ops.Unknown: true, ops.Warning: true, ops.OK: false, ops.Critical: false,
-	} {
-		rehearsal := &answer.Section{Title: "On real rows", Severity: severity, Summary: answer.PlainText("a result")}
-		card := requests.CardView(r, requests.CardFacts{Rehearsal: rehearsal}).FormatText()
-		if strings.Contains(card, "/db run line of the full plan") != want {
-			t.Errorf("%q: got\n%s\nwant the advice: %t", severity, card, want)
-		}
+	plan, _ := answer.ParseView(r.PlanView)
+	card := requests.CardView(r, requests.CardFacts{}).FormatText()
+	if strings.Contains(card, advice) || !strings.Contains(plan.FormatText(), advice) {
+		t.Errorf("got the card\n%s\nand the plan\n%s\nwant the advice only in the plan", card, plan.FormatText())
 	}
 }

@@ -3,6 +3,7 @@ package migrations_test
 import (
 	"bytes"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +15,8 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review/gap"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
 	"github.com/dbbot/dbbot/ops/rules/approval"
@@ -159,13 +162,21 @@ func TestMeasuredTimeReplacesEstimateOnCard(t *testing.T) {
 	s.Facts.Tables["public.orders"] = orders
 
 	r := planRequest(t, s, "migrate up orders")
-	for severity, want := range map[ops.Severity]bool{
-		ops.NoSeverity: true, ops.Unknown: true, ops.OK: false, ops.Warning: false, ops.Critical: false,
+	measure := func(took time.Duration) rehearse.Observation {
+		index := TracedStatement(took, locking.Lock{Relation: "public.orders", Mode: locking.Share, Scan: true})
+		return rehearse.Observation{Steps: []rehearse.Step{{Statements: []rehearse.Statement{index}}}}
+	}
+	for want, observed := range map[string]rehearse.Observation{
+		"For about 2 seconds, nobody can write to orders.":    {Gaps: NewGaps(gap.Refused, "There is no backup.")},
+		"For about 40 seconds, nobody can write to orders.":   measure(40 * time.Second),
+		"For less than a second, nobody can write to orders.": measure(300 * time.Millisecond),
+		"": measure(time.Millisecond),
 	} {
-		rehearsal := &answer.Section{Title: "On real rows", Severity: severity, Summary: answer.PlainText("the result")}
+		s.Tools.Rehearsals = FakeRehearser{OnRows: observed, IsDisabled: true}
+		rehearsal, _ := s.Tools.RehearseOnRows(t.Context(), r)
 		card := requests.CardView(r, requests.CardFacts{Rehearsal: rehearsal}).FormatText()
-		if got := strings.Contains(card, "about 2 seconds"); got != want || strings.Count(card, "blocks writes") != 1 {
-			t.Errorf("rehearsal %v: got\n%s\nwant one warning, and an estimate: %t", severity, card, want)
+		if got := regexp.MustCompile(`For .* nobody can.*`).FindAllString(card, -1); strings.Join(got, "") != want {
+			t.Errorf("got\n%s\nwant only this wait: %q", card, want)
 		}
 	}
 }
@@ -209,8 +220,9 @@ func TestCardSaysSameWarningAboutSeveralObjectsOnce(t *testing.T) {
 		return "CREATE FUNCTION " + name + " RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER AS 'BEGIN DELETE FROM orders; END';"
 	}
 	for sql, want := range map[string]string{
-		function("a()"):                   "The function a runs with its owner's rights, but sets no search_path.",
-		function("a()") + function("b()"): "These functions run with their owner's rights, but set no search_path: a, b.",
+		function("a()"): "The function a runs with its owner's rights, but sets no search_path.",
+		function("a()") + function("b()"): "These functions run with their owner's rights, " +
+			"but set no search_path: a and b.",
 	} {
 		card := requests.CardView(planRequest(t, newCardFixture(t, sql), "migrate up orders"), requests.CardFacts{}).FormatText()
 		if !strings.Contains(card, want) || strings.Count(card, "search_path") != 1 {
@@ -221,11 +233,12 @@ func TestCardSaysSameWarningAboutSeveralObjectsOnce(t *testing.T) {
 
 func TestCardSaysOnceThatRenamesBreakLiveCode(t *testing.T) {
 	for sql, want := range map[string]string{
-		"ALTER TABLE orders RENAME a TO b; ALTER TABLE orders RENAME c TO d": "These columns are renamed: orders.a, orders.c.",
-		"ALTER TABLE a RENAME TO c; ALTER TABLE b RENAME TO d":               "These tables are renamed: a, b.",
+		"ALTER TABLE orders RENAME a TO b; ALTER TABLE orders RENAME c TO d": "These columns are renamed: " +
+			"orders.a and orders.c.",
+		"ALTER TABLE a RENAME TO c; ALTER TABLE b RENAME TO d": "These tables are renamed: a and b.",
 	} {
 		card := requests.CardView(planRequest(t, newCardFixture(t, sql), "migrate up orders"), requests.CardFacts{}).FormatText()
-		if !strings.Contains(card, want) || strings.Count(card, "Live code fails") != 1 {
+		if !strings.Contains(card, want) || strings.Count(card, "Live code may fail") != 1 {
 			t.Errorf("got\n%s\nwant only %q", card, want)
 		}
 	}
@@ -238,20 +251,20 @@ func TestCardSaysOnceThatEmptyTablesAreDropped(t *testing.T) {
 	}
 
 	card := requests.CardView(planRequest(t, s, "migrate up orders"), requests.CardFacts{}).FormatText()
-	want := "These empty tables are dropped: drafts, notes."
-	if !strings.Contains(card, want) || strings.Count(card, "still uses") != 1 {
+	want := "These empty tables are dropped: drafts and notes."
+	if !strings.Contains(card, want) || strings.Count(card, "Live code may fail") != 1 {
 		t.Errorf("got\n%s\nwant only %q", card, want)
 	}
 }
 
-func TestShortPlanCountsWarningsThatItLeavesOut(t *testing.T) {
+func TestCardCountsTheObjectsOfOneHarmThatItDoesNotName(t *testing.T) {
 	var sql strings.Builder
 	for i := range 203 {
 		fmt.Fprintf(&sql, "DROP FUNCTION f%d();", i)
 	}
 
 	plan := newCardFixture(t, sql.String()).Plan(t, "migrate up orders").View.Short.FormatText()
-	if want := "and 3 more, in the details"; !strings.Contains(plan, want) {
+	if want := "f38, f39 and 163 others."; !strings.Contains(plan, want) {
 		t.Errorf("got\n%s\nwant %q", plan, want)
 	}
 }

@@ -3,12 +3,10 @@ package migrations
 import (
 	"context"
 
-	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/rules/policy"
 	"github.com/dbbot/dbbot/ops/status/postgres"
-	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 // maxBytesForBackupFirst is the size above which a dump delays a release too much, and takes too much space
@@ -64,24 +62,4 @@ func (b backupRequirement) usesLocalFolder() bool { return b.isOnlyForLoss && !b
 
 func (b backupRequirement) lacksCopy() bool {
 	return b.localCopyErr != nil && plannedPointOf(b.restorePoint) == nil
-}
-
-// noCopyParagraph requires localCopyErr. A promised Undo lasts a week, like a restore point, so it has no colour.
-func (m migrationPreview) noCopyParagraph() *answer.Section {
-	b := m.backup
-	severity := ops.Critical
-	consequence := "No copy is possible, so values that this changes or removes may be lost for good."
-	switch past := b.restorePoint.Past; {
-	case m.hasProvedReverse():
-		severity = ops.NoSeverity
-		consequence = "No backup is possible, so the old values are kept only for the week of the Undo."
-	case !b.lacksCopy():
-		severity = ops.Warning
-		consequence = "The only copy is a restore point at " + past.Service + ", which may last only " +
-			ops.Duration(past.LatestMoment.Sub(past.EarliestMoment)).String() + "."
-	}
-
-	reason := "No backup store is configured. " + ops.ErrorMessageWithHint(b.localCopyErr, "See dbbot's log.")
-	advice := b.advisor.Advise(hostvar.Backups, "To get a backup first, set backup: {store: …} in dbbot.yml.")
-	return answer.Paragraph(severity, answer.NonEmptyLines(consequence, reason+" "+advice)...)
 }

@@ -33,7 +33,6 @@ func TestProductionWithoutStoreGetsCopyOrRedCard(t *testing.T) {
 	}{
 		{"room", overwrite, 0, nil, nil, ops.OK, backup, ownDisk},
 		{"no room", overwrite, 0, nil, full, ops.Critical, impossible, "No copy is possible"},
-		{"the cause", overwrite, 0, nil, full, ops.Critical, impossible, "The disk is full."},
 		{"keeps all values", "CREATE TABLE notes (id int);", 0, nil, full, ops.OK, noBackup, "no data loss"},
 		{"lasting point", overwrite, week, nil, full, ops.OK, noBackup, "first creates a restore point"},
 		{"short point", overwrite, 6 * time.Hour, nil, nil, ops.OK, backup, "also creates a restore point"},
@@ -61,6 +60,9 @@ func TestProductionWithoutStoreGetsCopyOrRedCard(t *testing.T) {
 		hasPlan := strings.Contains(string(planned.Plan), tt.wantPlan)
 		if !hasPlan || !strings.Contains(card, tt.wantCard) || planned.View.Verdict() != tt.wantVerdict {
 			t.Errorf("%s: got %s, %s\n%s", tt.name, planned.View.Verdict(), planned.Plan, card)
+		}
+		if tt.wantPlan == impossible && !strings.Contains(planned.View.FormatText(), "The disk is full.") {
+			t.Errorf("%s: got\n%s\nwant the cause", tt.name, planned.View.FormatText())
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations/wording"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/models"
@@ -32,7 +33,7 @@ func newDeferEdit(s DatabaseMigrations, _ wantedHistoryEdit) (historyEdit, error
 
 	edit := s.newAcceptEdit(s.deferrable)
 	edit.view = answer.View{Title: "After the release: " + answer.JoinNames(names), Lead: effect}
-	edit.view.Short = new(newNotice(ops.NoSeverity, "Run "+formatNameRange(names)+" after the release", effect))
+	edit.view.Short = new(newNotice(ops.NoSeverity, "Run "+wording.FormatNameRange(names)+" after the release", effect))
 	return edit, nil
 }
 

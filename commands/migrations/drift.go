@@ -6,6 +6,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations/proposal"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/status/problem"
@@ -46,6 +47,19 @@ func (d DatabaseMigrations) driftSection() *answer.Section {
 		Summary: answer.Textf("%s since %v", ops.FormatCount(len(d.drift.Objects()), "object"), describeBaseline(d.drift)),
 		Lines:   append(listDriftedObjects(d.drift), describeHowToEndDrift(d.Target)),
 	}
+}
+
+// describeDrift is driftSection for a proposal.
+func (d DatabaseMigrations) describeDrift() []proposal.Note {
+	section := d.driftSection()
+	if section == nil {
+		return nil
+	}
+
+	section.Lines = listDriftedObjects(d.drift)
+	notes := proposal.ConvertSection(section)
+	notes[len(notes)-1].Advice = []answer.Text{describeHowToEndDrift(d.Target)}
+	return notes
 }
 
 func describeBaseline(drift planner.Drift) answer.Text {

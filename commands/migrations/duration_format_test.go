@@ -3,6 +3,8 @@ package migrations
 import (
 	"testing"
 	"time"
+
+	"github.com/dbbot/dbbot/commands/migrations/wording"
 )
 
 func TestApproximateDurationRoundsToReadableUnit(t *testing.T) {
@@ -10,7 +12,7 @@ func TestApproximateDurationRoundsToReadableUnit(t *testing.T) {
 		time.Millisecond: "less than a second", 1200 * time.Millisecond: "about 1 second", 89 * time.Second: "about 89 seconds",
 		100 * time.Second: "about 2 minutes", 3 * time.Hour: "about 3 hours",
 	} {
-		if got := FormatApproximateDuration(d); got != want {
+		if got := wording.FormatApproximateDuration(d); got != want {
 			t.Errorf("%s: %s, want %s", d, got, want)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations/wording"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
@@ -31,7 +32,7 @@ func newForceEdit(s DatabaseMigrations, w wantedHistoryEdit) (e historyEdit, err
 	}
 	e.view = s.historyEditView(e, "Force "+answer.VersionText(e.To),
 		"dbbot cannot verify this. Approve only if you know that the tables match this version.")
-	e.view.Short.Title = "Set the migration history to " + nameVersion(s.Set, e.To)
+	e.view.Short.Title = "Set the migration history to " + wording.NameVersion(s.Set, e.To)
 
 	pending := ops.Filter(s.Set.Migrations, func(o planner.Migration) bool { return e.To == "" || o.Version > m.Version })
 	next := answer.PlainText("nothing is pending")
@@ -105,10 +106,10 @@ func newResolveEdit(s DatabaseMigrations, w wantedHistoryEdit) (e historyEdit, e
 	}
 	e.view = s.historyEditView(e, "Mark "+answer.ShortName(m.Name)+" as "+state, effect)
 	if m.Up != nil {
-		byteLimit := MaxShownSQLBytes
-		code := redactedFileSQL(m.Up, &byteLimit)
+		byteLimit := wording.MaxShownSQLBytes
+		code := wording.RedactFileSQL(m.Up, &byteLimit)
 		e.view.Parts = append(e.view.Parts, answer.Part{Code: &code})
-		addReadableSQL(e.view.Short, code.Text)
+		wording.AddReadableSQL(e.view.Short, code.Text)
 	}
 	return e, nil
 }
@@ -268,10 +269,11 @@ func (h historyEditChange) run(ctx context.Context, r approval.Request, p Histor
 }
 
 func (h historyEditChange) outcomeView(set planner.MigrationSet, p HistoryEditPlan) answer.View {
-	result := cmp.Or(h.doneText, answer.ShortName(p.Alias)+" is now at "+describeRecordedVersion(set, p.To)+".")
+	result := cmp.Or(h.doneText, answer.ShortName(p.Alias)+" is now at "+wording.DescribeRecordedVersion(set, p.To)+".")
 	view := answer.View{Title: "History updated", Severity: ops.OK, Lead: answer.PlainText(result + " No SQL was run.")}
 
-	newState := answer.Textf("%v is now at %v. No SQL was run.", answer.StrongSpan(p.Alias), versionSpan(set, p.To))
+	version := wording.VersionSpan(set, p.To)
+	newState := answer.Textf("%v is now at %v. No SQL was run.", answer.StrongSpan(p.Alias), version)
 	if p.AcceptsDifferences {
 		newState = answer.PlainText(answer.JoinNonEmpty(" ", h.doneText, "No SQL was run."))
 	}
@@ -286,7 +288,7 @@ func (h historyEditChange) formatOutcomeTitle(set planner.MigrationSet, p Histor
 	names := ops.Map(p.Migrations, func(m migrationNameAndSum) string { return m.Name })
 	switch {
 	case h.doneText != "":
-		return formatNameRange(names) + ops.Plural(len(names), " runs", " run") + " after the release"
+		return wording.FormatNameRange(names) + ops.Plural(len(names), " runs", " run") + " after the release"
 	case len(p.HoldReasons) > 0:
 		return "Ended the hold of a release"
 	case p.AcceptsDifferences:
@@ -294,11 +296,11 @@ func (h historyEditChange) formatOutcomeTitle(set planner.MigrationSet, p Histor
 	case h.isBaseline:
 		return "Marked " + ops.FormatCount(len(names), "migration") + " as applied"
 	case p.Tool.Definition().StoresOnlyVersion:
-		return "Set the migration history to " + nameVersion(set, p.To)
+		return "Set the migration history to " + wording.NameVersion(set, p.To)
 	case p.Applied:
-		return "Marked " + formatNameRange(names) + " as applied"
+		return "Marked " + wording.FormatNameRange(names) + " as applied"
 	}
-	return "Marked " + formatNameRange(names) + " as rolled back"
+	return "Marked " + wording.FormatNameRange(names) + " as rolled back"
 }
 
 // findUnchangedMigrations finds the migrations of the plan in the folder. It returns an error if a file has changed since the
@@ -375,9 +377,9 @@ func (d DatabaseMigrations) historyEditView(e historyEdit, title, effect string)
 
 	view.Short = answer.NewShort(ops.Warning, title)
 	view.Short.AddParagraph(ops.Warning, answer.PlainText(effect))
-	present := answer.Textf("It is now at %v.", versionSpan(d.Set, d.Status.CurrentVersion))
+	present := answer.Textf("It is now at %v.", wording.VersionSpan(d.Set, d.Status.CurrentVersion))
 	if failed := d.Status.Failed; len(failed) > 0 {
-		present = answer.Textf("It now says that %v has failed.", versionSpan(d.Set, failed[0]))
+		present = answer.Textf("It now says that %v has failed.", wording.VersionSpan(d.Set, failed[0]))
 	}
 	view.Short.AddParagraph(ops.NoSeverity, answer.Textf("No SQL is run: only the migration history changes. %v", present))
 	return view
@@ -387,5 +389,5 @@ func (d DatabaseMigrations) historyEditView(e historyEdit, title, effect string)
 func addMigrationNames(view *answer.View, migrations []planner.Migration) {
 	names := strings.Join(planner.Names(migrations), "\n")
 	view.AddCode("Migrations", names)
-	addReadableSQL(view.Short, names)
+	wording.AddReadableSQL(view.Short, names)
 }

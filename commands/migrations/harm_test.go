@@ -33,26 +33,24 @@ func TestOfferAndRequestBeginWithHarmAndHaveNoGreenButton(t *testing.T) {
 	}{
 		{addGiftNote, "", answer.Primary},
 		{"CREATE TABLE carts (id bigint)", "", answer.Primary},
-		{"ALTER TABLE orders DROP total", "Data will be lost. The column total of orders is dropped.", answer.Danger},
+		{"ALTER TABLE orders DROP total", "Data will be lost: The column total of orders is dropped.", answer.Danger},
 		{
 			addGiftNote + "TRUNCATE orders",
-			"Data will be lost. orders is emptied (about 18,000 rows, 1.9 MB).",
+			"Data will be lost: orders is emptied (about 18,000 rows, 1.9 MB).",
 			answer.Danger,
 		},
 		{
 			"ALTER TABLE orders RENAME total TO sum",
-			"The column total of orders becomes sum. " +
-				"Live code fails after the migration, and new code fails before it.",
+			"Live code may fail: The column total of orders becomes sum.",
 			answer.Danger,
 		},
 		{"UPDATE orders SET total = 0 WHERE total < 0", "", answer.Primary},
 		{
 			"ALTER TYPE mood RENAME VALUE 'a' TO 'b'",
-			"The value 'a' of the enum mood is renamed to 'b'. " +
-				"Live code fails after the migration, and new code fails before it.",
+			"Live code may fail: The value 'a' of the enum mood is renamed to 'b'.",
 			answer.Danger,
 		},
-		{"DROP FUNCTION f()", "The function f is dropped. Code and functions that call it fail.", answer.Ordinary},
+		{"DROP FUNCTION f()", "Live code may fail: The function f is dropped.", answer.Ordinary},
 	} {
 		r := planRequest(t, newTriedCardFixture(t, tt.sql), "migrate up orders")
 		offer := requests.OfferView(r, answer.PlainText("Leads decide."))
@@ -78,9 +76,8 @@ func TestHarmNamesAllTablesThatWaitForLongStatement(t *testing.T) {
 	s.Facts.Tables["public.orders"] = orders
 
 	card := requests.CardView(planRequest(t, s, "migrate up orders"), requests.CardFacts{})
-	harms := answer.View{Parts: card.Parts[:2]}.FormatText()
-	const want = "tags is blocked for reads and writes"
-	if !strings.Contains(harms, want) || !strings.Contains(harms, "orders is") {
+	const want = "For about 7 seconds, nobody can read or write tags, or write to orders."
+	if findFirstWarning(card) != want {
 		t.Errorf("got\n%s\nwant %q at the beginning", card.FormatText(), want)
 	}
 }
@@ -206,8 +203,8 @@ func TestCardSaysOnceThatUpsertsFailWithoutKey(t *testing.T) {
 
 func TestCardBeginsWithProblemThatItsPlanHasNoSentenceFor(t *testing.T) {
 	r := planRequest(t, newCardFixture(t, addGiftNote), "migrate up orders")
-	failure := &answer.Section{Title: "On real rows", Severity: ops.Critical, Summary: answer.PlainText("it fails")}
-	card := requests.CardView(r, requests.CardFacts{Rehearsal: failure})
+	failure := answer.Section{Title: "On real rows", Severity: ops.Critical, Summary: answer.PlainText("it fails")}
+	card := requests.CardView(r, requests.CardFacts{Rehearsal: []answer.Section{failure}})
 	if want := "On real rows: it fails"; findFirstWarning(card) != want {
 		t.Errorf("got\n%s\nwant %q at the beginning", card.FormatText(), want)
 	}
@@ -234,13 +231,14 @@ func TestCardNamesEachErrorOnceAndDetailsHaveAllStatements(t *testing.T) {
 
 	plan := newComparedFixture(t, "DROP TABLE orders;", report).Plan(t, "migrate up orders").View
 	card, details := plan.Short.FormatText(), plan.Details().FormatText()
-	if strings.Count(card, "does not exist") != 1 || !strings.Contains(card, "SELECT frequent") {
-		t.Errorf("got\n%s\nwant the error once, with the most frequent statement", card)
+	if strings.Count(card, "does not exist") != 1 || !strings.Contains(card, "4 calls") {
+		t.Errorf("got\n%s\nwant the error once, with the calls of the most frequent statement", card)
 	}
-	if !strings.Contains(details, "SELECT rare") || !strings.Contains(details, "SELECT usual") {
+	if !strings.Contains(details, "SELECT frequent") || !strings.Contains(details, "SELECT rare") ||
+		!strings.Contains(details, "SELECT usual") {
 		t.Errorf("got\n%s\nwant all statements", details)
 	}
-	if !strings.Contains(card, "Data will be lost.") || !strings.Contains(card, "3 live statements will fail") {
+	if !strings.Contains(card, "Data will be lost:") || !strings.Contains(card, "3 live statements will fail") {
 		t.Errorf("got\n%s\nwant the loss, and the number of statements", card)
 	}
 }

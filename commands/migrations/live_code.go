@@ -5,6 +5,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations/proposal"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
@@ -14,37 +15,26 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/breaking"
 )
 
-// liveCodeSection says what the live code may use of the things that the files drop or rename. It may be nil.
-func (m migrationPreview) liveCodeSection() *answer.Section {
-	harms := m.Harms.OfDetector(harm.Names).ListWarnings()
-	if len(harms) == 0 {
-		return m.unseenDeploymentSection()
+// adviseOnHarms returns the one advice about the live code, and the way out of a failure.
+func (m migrationPreview) adviseOnHarms() []proposal.Note {
+	notes := []proposal.Note{{Topic: proposal.RehearsalFailedTopic, Advice: answer.NonEmptyLines(m.suggestResolve())}}
+	if section := m.renameSection(); section != nil {
+		topic := ops.Topic{ID: section.ID, Title: section.Title}
+		advice := append([]answer.Text{section.Summary}, section.Lines...)
+		return append(notes, proposal.Note{Topic: topic, Advice: advice})
 	}
 
 	advice, buttons := m.adviseOnOrder()
-	section := answer.Section{ID: "live_code", Title: "Live code", Severity: ops.Warning, Buttons: buttons}
-	return fillSection(section, append(listMessages(harms), answer.NonEmptyLines(advice)...))
-}
-
-// adviceParagraph gives a card its one advice about the live code. It may be nil.
-func (m migrationPreview) adviceParagraph() *answer.Section {
-	if m.hasRenames() {
-		section := m.renameSection()
-		return answer.Paragraph(ops.NoSeverity, append([]answer.Text{section.Summary}, section.Lines...)...)
-	}
-
-	advice, buttons := m.adviseOnOrder()
-	mayBeOutdated := m.mayHaveOutdatedCalls()
+	failsLiveCode := len(m.Harms.OfKind(harm.BreaksOlderCode).OfDetector(harm.Statements).ListWarnings()) > 0
 	switch {
 	case advice != "", slices.ContainsFunc(m.steps, isGenerated): // see rollbackFirstSection
 	case len(m.Harms.OfDetector(harm.Catalogue).ListWarnings()) > 0:
 		advice = "Drop the unique key only after a release that does not need it."
-	case len(m.Harms.OfKind(harm.BreaksOlderCode).OfDetector(harm.Statements).ListWarnings()) > 0 && mayBeOutdated:
+	case failsLiveCode && proposal.MayHaveOutdatedCalls(m.Result):
 		advice = "These calls may come from earlier releases, so check the live one."
 	}
-	paragraph := answer.Paragraph(ops.NoSeverity)
-	paragraph.Buttons = buttons
-	return fillSection(*paragraph, answer.NonEmptyLines(advice))
+	note := proposal.Note{Topic: proposal.LiveCodeTopic, Advice: answer.NonEmptyLines(advice), Buttons: buttons}
+	return append(notes, note)
 }
 
 // adviseOnOrder says whether the files can run after the release, if live code is older. A rename has its own advice.
@@ -54,7 +44,7 @@ func (m migrationPreview) adviseOnOrder() (advice string, _ []answer.Button) {
 	drops := ops.Filter(m.BreakingChanges, func(b breaking.Change) bool { return b.Kind == breaking.Dropped })
 
 	switch {
-	case len(apps) == 0, m.hasRenames():
+	case len(apps) == 0:
 	case slices.ContainsFunc(m.BreakingChanges, func(b breaking.Change) bool { return b.Kind == breaking.Renamed }):
 		return "Keep both names until the release is live.", nil
 	case len(drops) > 0 && !m.Gaps.Has(gap.Facts):
@@ -81,9 +71,9 @@ func (m migrationPreview) offerDeferral(apps []string, drops []breaking.Change) 
 	return "Run it after the release of " + answer.JoinNames(apps) + ".", buttons
 }
 
-// unseenDeploymentSection asks about deferred migrations whose release dbbot cannot see, because a successful status
-// only lets a deployment start. It is nil if dbbot knows the answer.
-func (m migrationPreview) unseenDeploymentSection() *answer.Section {
+// describeUnseenDeployment asks about deferred migrations whose release dbbot cannot see, because a successful status
+// only lets a deployment start. It returns nothing if dbbot knows the answer.
+func (m migrationPreview) describeUnseenDeployment() []proposal.Note {
 	apps := m.LiveCode.Apps
 	seesReleases := len(apps) > 0 && !slices.ContainsFunc(apps, func(app review.LiveApp) bool { return app.IsAssumed })
 	isOlderCodeLive := len(m.Harms.OfDetector(harm.Names).ListWarnings()) > 0
@@ -93,7 +83,7 @@ func (m migrationPreview) unseenDeploymentSection() *answer.Section {
 
 	advice := answer.PlainText("dbbot cannot see that. Run this only when the old code has stopped everywhere.")
 	question := answer.Figure("Has your deployment ended?", advice)
-	return &answer.Section{ID: "live_code", Title: "Live code", Severity: ops.Warning, Summary: question}
+	return proposal.NewNotes(proposal.LiveCodeTopic, ops.Warning, question)
 }
 
 func (m migrationPreview) wasDeferred(s apply.PreparedStep) bool {

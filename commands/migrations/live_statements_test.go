@@ -61,9 +61,12 @@ func TestCardSaysWhenFailingStatementWasLastCalled(t *testing.T) {
 			}
 
 			moment := answer.Text{answer.MomentSpan(reading.At)}.String()
-			want := statement + strings.ReplaceAll(tt.wantText, "TIME", moment)
+			want := strings.ReplaceAll(tt.wantText, "TIME", moment)
 			if card := view.Short.FormatText(); !strings.Contains(card, want) {
 				t.Errorf("card =\n%s\nwant %q", card, want)
+			}
+			if plan := view.FormatText(); !strings.Contains(plan, statement+strings.TrimSuffix(want, ".")) {
+				t.Errorf("plan =\n%s\nwant the statement with %q", plan, want)
 			}
 		})
 	}

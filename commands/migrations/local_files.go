@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/migrations/proposal"
+	"github.com/dbbot/dbbot/commands/migrations/render"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
@@ -80,15 +82,14 @@ func lintFile(
 		return section, nil
 	}
 
-	var err error
-	preview := migrationPreview{steps: apply.ParseSteps([]planner.Step{step})}
-	preview.Result, err = review.Run(ctx, review.Request{Steps: preview.steps, EarlierSteps: earlier, Tool: tool})
+	steps := apply.ParseSteps([]planner.Step{step})
+	result, err := review.Run(ctx, review.Request{Steps: steps, EarlierSteps: earlier, Tool: tool})
 	if err != nil {
 		section.Summary = answer.PlainText(ops.ErrorMessage(err, "The linter has failed."))
 		return section, nil
 	}
 
-	findings := slices.Concat(preview.FindingsOfLevel(lint.Severe), preview.FindingsOfLevel(lint.Warning))
+	findings := slices.Concat(result.FindingsOfLevel(lint.Severe), result.FindingsOfLevel(lint.Warning))
 	warnings, lockNotes := splitLockNotes(findings)
 	section.Severity = lint.WorstUnallowedLevel(warnings).ToSeverity()
 	section.Summary = answer.PlainText(ops.FormatCount(len(warnings), "finding"))
@@ -96,9 +97,9 @@ func lintFile(
 		section.Summary = answer.PlainText("no warning")
 	}
 
-	section.Lines = preview.listFirstFindings(warnings)
+	section.Lines = listFirstFindings(result, warnings)
 	if explainsLocks {
-		section.Lines = append(section.Lines, preview.listFirstFindings(lockNotes)...)
+		section.Lines = append(section.Lines, listFirstFindings(result, lockNotes)...)
 	} else if len(lockNotes) > 0 {
 		section.Lines = append(section.Lines, summarizeLockNotes(lockNotes))
 	}
@@ -128,8 +129,9 @@ func summarizeLockNotes(notes []lint.Finding) answer.Text {
 	return answer.Textf("note: It locks %s. That matters only for large or busy tables. --details shows more.", names)
 }
 
-func (m migrationPreview) listFirstFindings(findings []lint.Finding) []answer.Text {
-	lines := m.findingLines(findings[:min(len(findings), maxShownRisks)])
+func listFirstFindings(result review.Result, findings []lint.Finding) []answer.Text {
+	first := proposal.ConvertFindings(result, findings[:min(len(findings), maxShownRisks)])
+	lines := slices.Concat(ops.Map(first, render.DescribeFinding)...)
 	if hidden := len(findings) - maxShownRisks; hidden > 0 {
 		lines = append(lines, answer.Textf("and %d more, which dbbot lint --all shows", hidden))
 	}

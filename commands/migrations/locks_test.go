@@ -38,7 +38,7 @@ func TestMigrationCardNamesBlockingSession(t *testing.T) {
 	if len(view) != 1 {
 		t.Fatalf("got %d parts with buttons, want 1", len(view))
 	}
-	const want = "Session 4242 (support) of shop has locked orders for 3 min. The run will wait for it."
+	const want = "The run will wait: Session 4242 (support) of shop has locked orders for 3 min."
 	if got := view[0].Section; got.Summary.String() != want || !strings.Contains(command.FormatCall(got.Buttons[0].Call), "terminate 4242") {
 		t.Errorf("got %s, %+v, want %q and a button to terminate", got.Summary, got.Buttons, want)
 	}
@@ -53,7 +53,8 @@ func TestCardGivesNoEstimateForWaitOnYoungTransaction(t *testing.T) {
 
 	card := requests.CardView(planRequest(t, s, "migrate up 1 orders"), requests.CardFacts{}).FormatText()
 
-	if want := "Otherwise the run waits for it, for up to ten minutes.\n"; !strings.Contains(card, want) {
+	const want = "The run may wait: Session 4242 of somebody has locked orders for 5 s.\n"
+	if !strings.Contains(card, want) {
 		t.Errorf("got\n%s\nwant a line that ends with %q", card, want)
 	}
 }

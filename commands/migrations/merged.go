@@ -15,6 +15,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations/wording"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
@@ -273,14 +274,14 @@ func (m MergedMigrations) WaitingView(pending []approval.Request) answer.View {
 	}
 
 	lead := answer.Textf("Request %s comes first on %v. When it has ended, the plan appears here.", pending[0].ID, target)
-	return newNotice(ops.NoSeverity, "Up next: "+formatNameRange(m.ListUnrequested(pending)), lead)
+	return newNotice(ops.NoSeverity, "Up next: "+wording.FormatNameRange(m.ListUnrequested(pending)), lead)
 }
 
 // EndedOfferView says what has become of an offer that was made at a version. That nothing is pending proves nothing,
 // because a migration may have failed, or its file may be deleted. others are requests with cards of their own.
 func (m MergedMigrations) EndedOfferView(version string, others []approval.Request) answer.View {
 	name, target := answer.ShortName(m.Target.Database), requests.DescribeTarget(m.Target)
-	position := answer.Textf("%v is now at %v.", target, versionSpan(m.set, m.CurrentVersion))
+	position := answer.Textf("%v is now at %v.", target, wording.VersionSpan(m.set, m.CurrentVersion))
 
 	offeredAt := slices.IndexFunc(m.status.Applied, func(applied planner.Migration) bool {
 		return m.status.RecordedVersion(applied) == version
@@ -293,11 +294,11 @@ func (m MergedMigrations) EndedOfferView(version string, others []approval.Reque
 	switch {
 	case len(m.status.Failed) > 0:
 		next := command.MigrateStatusInfo.DatabaseCall(m.Target.Database)
-		return newNotice(ops.Critical, "Migration "+formatNameRange(m.status.Failed)+" failed on "+name,
+		return newNotice(ops.Critical, "Migration "+wording.FormatNameRange(m.status.Failed)+" failed on "+name,
 			answer.Textf("No other migration runs on %v until this is fixed. See %v.", target, ops.Code("/db "+command.FormatCall(next))))
 	case len(m.Due) > 0 && len(others) > 0:
 		lead := answer.Textf("Already requested for %v: see %s.", target, others[0].ID)
-		return newNotice(ops.NoSeverity, "Merged: "+formatNameRange(planner.Names(m.Due)), lead)
+		return newNotice(ops.NoSeverity, "Merged: "+wording.FormatNameRange(planner.Names(m.Due)), lead)
 	case appliedCount > 0:
 		count := ops.FormatCount(appliedCount, "merged migration")
 		return newNotice(ops.OK, count+ops.Plural(appliedCount, " is", " are")+" applied on "+name, position)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/migrations/wording"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/runner"
@@ -47,13 +48,7 @@ func withNewestFiles(choose stepChooser) stepChooser {
 
 		message := answer.Textf("dbbot could not fetch the newest migrations. %s", commit.UnreachableReason)
 		hint := answer.Textf("Try again later. To run the files of %v: %v",
-			describeCommitAge(commit), formatUpToCommand(steps[len(steps)-1].Migration.Name, wanted.target))
+			wording.DescribeCommitAge(commit), formatUpToCommand(steps[len(steps)-1].Migration.Name, wanted.target))
 		return nil, ops.NewError(message, hint, ops.ErrUnavailable)
 	}
-}
-
-// describeCommitAge says since when the branch may have had newer commits.
-func describeCommitAge(c *planner.Commit) answer.Text {
-	return answer.Textf("commit %v, which dbbot read %s ago (%v)",
-		commitLink(c), answer.FormatElapsed(time.Now(), c.ConfirmedAt), answer.MomentSpan(c.ConfirmedAt))
 }

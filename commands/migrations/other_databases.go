@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/migrations/proposal"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
@@ -50,15 +51,16 @@ func isSameFolder(a, b planner.Folder) bool {
 	return a.Repository == nil || a.Repository.Address() == b.Repository.Address()
 }
 
-// otherDatabasesSection says whether the other databases have run the same files, and how that went. It may be nil.
-func (m migrationPreview) otherDatabasesSection() *answer.Section {
-	section := answer.Section{ID: "other_databases", Title: "Before production"}
-	for _, other := range m.otherDatabases {
-		severity, result := m.describeRunOn(other)
-		section.Severity = max(section.Severity, severity)
-		section.Lines = append(section.Lines, answer.Textf("%v %v", requests.DescribeTarget(other.target), result))
-	}
-	return fillSection(section, section.Lines)
+// describeOtherDatabases says whether the other databases have run the same files, and how that went.
+func (m migrationPreview) describeOtherDatabases() []proposal.Note {
+	return ops.Map(m.otherDatabases, func(other otherDatabase) proposal.Note {
+		level, result := m.describeRunOn(other)
+		return proposal.Note{
+			Topic:    ops.Topic{ID: "other_databases", Title: "Before production"},
+			Level:    level,
+			Sentence: answer.Textf("%v %v", requests.DescribeTarget(other.target), result),
+		}
+	})
 }
 
 func (m migrationPreview) describeRunOn(other otherDatabase) (ops.Severity, answer.Text) {

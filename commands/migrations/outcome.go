@@ -10,6 +10,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations/wording"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
@@ -25,10 +26,13 @@ func migrationOutcomeView(set planner.MigrationSet, plan MigrationPlan, report a
 		if plan.Steps[0].Down {
 			view.Title = ops.FormatCount(len(plan.Steps), "migration") + " undone"
 		}
-		view.Lead = answer.Textf("%s is now at %s.", answer.ShortName(plan.Alias), describeRecordedVersion(set, plan.To))
+		version := wording.DescribeRecordedVersion(set, plan.To)
+		view.Lead = answer.Textf("%s is now at %s.", answer.ShortName(plan.Alias), version)
 	} else {
 		view.Severity = ops.Critical
-		recorded := func(version string) answer.Span { return answer.Span{Text: describeRecordedVersion(set, version)} }
+		recorded := func(version string) answer.Span {
+			return answer.Span{Text: wording.DescribeRecordedVersion(set, version)}
+		}
 		view.Lead = answer.Textf("%s is %v.", answer.ShortName(plan.Alias), describeReachedVersion(plan, report, recorded))
 	}
 
@@ -52,7 +56,7 @@ func shortOutcomeView(
 	title string, set planner.MigrationSet, plan MigrationPlan, report apply.Report, err error,
 ) *answer.View {
 	database := answer.StrongSpan(plan.Alias)
-	name := func(version string) answer.Span { return versionSpan(set, version) }
+	name := func(version string) answer.Span { return wording.VersionSpan(set, version) }
 
 	short := answer.NewShort(ops.OK, title)
 	short.Lead = answer.Textf("%v is now at %v.", database, name(plan.To))
@@ -66,7 +70,7 @@ func shortOutcomeView(
 
 	if f := report.Failure; f != nil {
 		if f.Text != "" {
-			addReadableSQL(short, f.Text)
+			wording.AddReadableSQL(short, f.Text)
 		}
 		short.AddCode("This query finds the conflicting rows", f.OffendingRowsSQL)
 		short.Buttons = listBlockerButtons(plan.Alias, report)
@@ -74,7 +78,7 @@ func shortOutcomeView(
 
 	short.Notes = answer.NonEmptyTexts(ops.Map(report.Notes, answer.PlainText)...)
 	if set.Commit != nil {
-		short.Notes = append(short.Notes, answer.Textf("From commit %v", commitLink(set.Commit)))
+		short.Notes = append(short.Notes, answer.Textf("From commit %v", wording.CommitLink(set.Commit)))
 	}
 	return short
 }
@@ -348,36 +352,6 @@ func (d DatabaseMigrations) historyRepairChoices(wasGoingUp bool) []repairChoice
 		choices = append(choices, repairChoice{assumedState: claim, buttonName: "Force " + version, call: command.MigrateForceInfo.Call(version, database)})
 	}
 	return choices
-}
-
-// describeResumption says at which statement a failed migration continues.
-func describeResumption(s apply.PreparedStep) string {
-	total := len(s.Script.Statements)
-	applied := s.Step.AppliedStatements
-	switch applied {
-	case total:
-		return fmt.Sprintf("it failed after all %s: only the migration history is corrected", ops.FormatCount(total, "statement"))
-	case 0:
-		return fmt.Sprintf("it failed in its first statement and starts there again: %s, one by one, outside a transaction",
-			ops.FormatCount(total, "statement"))
-	}
-	return fmt.Sprintf("it failed and continues at statement %d of %d, line %d. Earlier statements do not run again",
-		applied+1, total, s.Script.Statements[applied].Line)
-}
-
-// halfBuiltIndexes are the invalid indexes that an earlier attempt left and that this step builds again with CREATE INDEX
-// CONCURRENTLY. dbbot removes them first, because their names are still taken.
-func (m migrationPreview) halfBuiltIndexes(s apply.PreparedStep) []string {
-	var broken []string // only of the tables that the steps name, if their facts could be read
-	for _, table := range m.Facts.Tables {
-		for _, index := range table.Indexes {
-			if !index.Valid {
-				broken = append(broken, index.Name)
-			}
-		}
-	}
-	return ops.Filter(ops.Map(s.Script.Statements, apply.ConcurrentIndexName),
-		func(name string) bool { return name != "" && slices.Contains(broken, name) })
 }
 
 // migrationRepairSection shows the possible states after a failed run, with buttons that record them. It returns nil if no migration has

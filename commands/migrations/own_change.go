@@ -6,12 +6,12 @@ import (
 	"slices"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/migrations/proposal"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/review"
-	"github.com/dbbot/dbbot/ops/migrations/review/harm"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/report"
 )
 
@@ -151,10 +151,9 @@ func addLinterFindings(ctx context.Context, view *answer.View, set planner.Migra
 
 	steps := apply.ParseSteps(added)
 	result, _ := review.Run(ctx, review.Request{Steps: steps, EarlierSteps: earlier, Tool: set.Tool}) // only a database causes errors
-	view.Title, _ = formatTitles(steps, result)
-	for _, h := range result.Harms.OfDetector(harm.Linter).ListWarnings() {
-		f := h.Finding
-		view.AddProblem(h.Level, answer.PlainText(answer.JoinNonEmpty(" ", f.Message, f.Why)+describeAllowance(f)))
+	view.Title, _ = proposal.FormatTitles(result)
+	for _, h := range proposal.ListFileWarnings(result) {
+		view.AddProblem(h.Level, h.Sentence)
 	}
 	if section := newRenameSection(result.Findings, set.Tool); section != nil {
 		view.AddWithSeverity(requests.AsParagraph(*section))

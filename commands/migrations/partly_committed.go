@@ -3,6 +3,7 @@ package migrations
 import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations/proposal"
 	"github.com/dbbot/dbbot/ops"
 )
 
@@ -38,18 +39,19 @@ func (m migrationPreview) checkRepeatedCommitsAreNamed(wanted wantedSteps) error
 	return refusal
 }
 
-// repeatedCommitsSection is nil unless the plan may change rows twice.
-func (m migrationPreview) repeatedCommitsSection() *answer.Section {
+// describeRepeatedCommits returns nothing unless the plan may change rows twice.
+func (m migrationPreview) describeRepeatedCommits() []proposal.Note {
 	name, found := m.findRepeatedCommits()
 	if !found {
 		return nil
 	}
-	return &answer.Section{
-		ID:       "repeated_commits",
-		Title:    "May change rows twice",
-		Severity: ops.Warning,
-		Summary: answer.Textf("An interrupted run of %v may have changed some rows. Its statement begins again.",
-			answer.LiteralName(name)),
-		Lines: answer.NonEmptyLines("Check that it skips those rows, or that changing them again is harmless."),
-	}
+
+	const format = "An interrupted run of %v may have changed some rows. Its statement begins again."
+	return []proposal.Note{{
+		Topic:    ops.Topic{ID: "repeated_commits", Title: "May change rows twice"},
+		Level:    ops.Warning,
+		Sentence: answer.Textf(format, answer.LiteralName(name)),
+		Advice:   answer.NonEmptyLines("Check that it skips those rows, or that changing them again is harmless."),
+		Label:    "May change rows twice",
+	}}
 }

@@ -4,20 +4,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"sync"
 
 	"golang.org/x/sync/singleflight"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations/proposal"
+	"github.com/dbbot/dbbot/commands/migrations/render"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrations/apply"
-	"github.com/dbbot/dbbot/ops/migrations/planner"
-	"github.com/dbbot/dbbot/ops/migrations/review"
-	"github.com/dbbot/dbbot/ops/migrations/review/gap"
-	"github.com/dbbot/dbbot/ops/migrations/review/harm"
-	"github.com/dbbot/dbbot/ops/migrations/runner"
-	"github.com/dbbot/dbbot/ops/status/trend"
 )
 
 type planQuestion struct {
@@ -42,7 +36,7 @@ func PlanCommand(t Tools) command.Command {
 			wanted := question.wanted
 			mayMigrate := asker.IsAllowed(ops.RiskChange, targets[0])
 			wanted.skipsRehearsal = !mayMigrate && !asker.AtTerminal // the operator has the passwords anyway
-			preview := func() (any, error) { return t.previewAndRehearseMigration(ctx, wanted, ops.RiskChange, planUpSteps) }
+			preview := func() (any, error) { return t.proposeMigration(ctx, wanted, ops.RiskChange, planUpSteps) }
 			result, err, shared := sharedPlans.Do(fmt.Sprintf("%+v", wanted), preview)
 			if err != nil && shared && ctx.Err() == nil { // the first asker's time may have run out
 				result, err = preview()
@@ -54,9 +48,10 @@ func PlanCommand(t Tools) command.Command {
 			if err != nil {
 				return answer.View{}, err
 			}
-			view := a.answerView(asker)
+			p := a.proposal
+			view := buildAnswer(p, asker)
 			plansEverything := wanted.count == 0 && wanted.revision == "" && wanted.toVersion == ""
-			if mayMigrate && plansEverything && a.Set.UnreachableReason() == "" && len(a.policyRefusals()) == 0 {
+			if mayMigrate && plansEverything && a.Set.UnreachableReason() == "" && len(p.Refusals) == 0 {
 				migrateUp := command.MigrateUpInfo.Button(targets[0])
 				migrateUp.Confirm = &answer.Confirm{
 					Title: "Apply these migrations?", Text: "If approvals are needed, they are requested first. Otherwise this starts now.",
@@ -66,147 +61,28 @@ func PlanCommand(t Tools) command.Command {
 				view.Short.Buttons = []answer.Button{migrateUp}
 			}
 			if question.shownPlan != "" {
-				view.Short = cmp.Or(a.buildSupplementView(question.shownPlan), view.Short)
+				view.Short = cmp.Or(render.BuildSupplement(p, question.shownPlan), view.Short)
 			}
 			return view, nil
 		},
 	})
 }
 
-// answerView is the plan as an answer. It is complete at a terminal, and truncated to Slack's limits in a chat.
-func (m migrationPreview) answerView(asker command.Asker) answer.View {
-	view := m.planView()
-	view.Short = m.shortAnswerView(reader{Asker: asker})
-	view.Notes = append(view.Notes, m.policyRefusals()...)
-	view.Buttons = append(m.endLockHolderButtons(asker), answer.RefreshAndShareButtons()...)
+// buildAnswer returns the plan as an answer. It is complete at a terminal, and truncated to Slack's limits in a chat.
+func buildAnswer(p proposal.Proposal, asker command.Asker) answer.View {
+	view := render.BuildPlan(p)
+	view.Short = render.BuildAnswer(p, render.Reader{Asker: asker})
+	view.Notes = render.ListRefusals(p)
+	view.Buttons = append(render.ListHolderButtons(p, asker), answer.RefreshAndShareButtons()...)
 	if !asker.AtTerminal {
 		var truncated string
 		view, truncated = answer.TruncateForMessage(view)
 		if truncated != "" {
-			view.Notes = append(view.Notes, answer.Text{
-				{Text: "To get the full plan as a file, use "}, answer.LiteralSpan("/db migrate up " + command.QuoteArg(m.Target.Database)), {Text: "."},
-			})
+			migrateUp := answer.LiteralSpan("/db migrate up " + command.QuoteArg(p.Target.Database))
+			view.Notes = append(view.Notes, answer.Textf("To get the full plan as a file, use %v.", migrateUp))
 		}
 	}
 	return view
-}
-
-func (t Tools) previewAndRehearseMigration(
-	ctx context.Context, wanted wantedSteps, risk ops.Risk, chooseSteps stepChooser,
-) (migrationPreview, error) {
-	session := t.Migrator.NewSession(wanted.target.Database)
-	defer session.Close()
-	if wanted.undoPlan == undoSkipped {
-		session = sessionWithoutReverses{session}
-	}
-
-	var a migrationPreview
-	var err error
-	a.DatabaseMigrations, err = t.readNewestMigrations(ctx, session, wanted)
-	if err == nil {
-		err = a.checkChangeHasPlan()
-	}
-	if err != nil {
-		return a, err
-	}
-	wanted, err = t.limitToDueMigrations(ctx, a.DatabaseMigrations, wanted)
-	if err != nil {
-		return a, err
-	}
-	var steps []planner.Step
-	if wanted.usesReverses {
-		steps, err = t.chooseUndoSteps(ctx, session, &a, wanted, chooseSteps)
-	} else {
-		steps, err = chooseSteps(a.Status, wanted)
-	}
-	if err != nil {
-		return a, a.adviseOnRepeatedFile(err)
-	}
-	a.steps = apply.ParseSteps(steps)
-	if err := a.checkStepsCanRun(); err != nil {
-		return a, err
-	}
-	a.waitingSteps, a.steps = splitWaitingSteps(a.Set.Change, a.steps)
-	a.appliedCopies = a.Status.FindAppliedCopies(ops.Map(a.steps, func(s apply.PreparedStep) planner.Step {
-		return s.Step
-	}))
-	a.undone = t.readUndoneFiles(ctx, a.DatabaseMigrations, listUpMigrations(a.steps))
-	if err := cmp.Or(a.checkRepeatedCommitsAreNamed(wanted), a.checkUndoneAreNamed(wanted)); err != nil {
-		return a, err
-	}
-	if !steps[0].Down {
-		command.SetPreview(ctx, a.buildUncheckedView) // it gets a copy of a
-	}
-	a.drift, a.driftErr = session.ReadDrift(ctx)
-
-	request := t.buildReviewRequest(ctx, session, &a, wanted)
-	ops.RunParallel(
-		func() { a.Result, err = review.Run(ctx, request) },
-		func() { a.backup = t.readBackupRequirement(ctx, a.Target, risk) },
-		func() { request.ReadLiveCode() },
-		func() { a.otherDatabases = t.readOtherDatabases(ctx, &a) })
-	if err != nil {
-		return a, err
-	}
-
-	if !request.CanRehearse {
-		off := gap.New(gap.TurnedOff)
-		if reason := t.Databases[a.Target.Database].NoRehearsalReason; reason != "" {
-			off.Err = &ops.Error{Message: reason}
-		}
-		a.Gaps.Add(gap.Skipped, off)
-	}
-	if len(a.Harms.OfDetector(harm.Names).ListWarnings()) > 0 {
-		a.usedColumns, _ = t.readUsedColumns(ctx, a.DatabaseMigrations) // a deferral reads them again, or fails
-		a.commitEnds = t.listLastMigrationsOfWaitingCommits(ctx, a.Target)
-	}
-	appliesMergedFiles := request.Origin == review.Merged && !steps[0].Down
-	a.forecastsUndo = appliesMergedFiles && !wanted.skipsRehearsal && t.TaskRecords != nil
-	a.mayOverwrite = a.MayOverwriteValues() || (a.MayDestroyInformation() && !a.willHaveUndo(wanted))
-	a.adaptReviewToUndo()
-	if a.needsBackup() {
-		t.requireRecoveryPointForLoss(ctx, wanted.target, &a.backup)
-	}
-	a.noteOmittedRows()
-	return a, nil
-}
-
-func (t Tools) buildReviewRequest(
-	ctx context.Context, session runner.Session, a *migrationPreview, wanted wantedSteps,
-) review.Request {
-	request := review.Request{
-		Steps:         a.steps,
-		WaitingSteps:  a.waitingSteps,
-		Database:      session,
-		CanRehearse:   t.Rehearsals.CanRehearse(a.Target.Database),
-		IsReaderOnly:  wanted.skipsRehearsal,
-		Distrust:      t.findDistrust(ctx, a.DatabaseMigrations, wanted),
-		IsNewDatabase: a.Status.IsNewDatabase(),
-		ReadLiveCode:  sync.OnceValue(func() review.LiveCode { return t.readLiveApps(ctx, wanted.target) }),
-
-		ReadStatementReadings: func() []trend.StatementReading { return t.readStatementReadings(ctx, wanted.target) },
-	}
-	if wanted.revision == "" {
-		request.Origin = review.Merged
-	}
-	return request
-}
-
-func (m migrationPreview) checkStepsCanRun() error {
-	for i, s := range m.steps {
-		if s.Script.RefusalReason == "" {
-			continue
-		}
-		runnable := i
-		if s.Step.Down {
-			runnable = 0 // the hint recommends migrate up
-		}
-		return &ops.Error{
-			Message: ops.Printable(s.Step.File().Path, answer.MaxNameRunes) + " cannot be run. " + s.Script.RefusalReason,
-			Hint:    m.unrunnableFileHint(s.Step.File(), runnable),
-		}
-	}
-	return nil
 }
 
 func parseUp(v command.Values) (wantedSteps, ops.Target, error) {

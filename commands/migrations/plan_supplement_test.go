@@ -53,18 +53,18 @@ func TestPlanButtonShowsOnlyWhatOfferLacks(t *testing.T) {
 		},
 		"a loss and failing statements": {
 			newComparedFixture(t, "ALTER TABLE orders DROP total;", reportFailingStatements()),
-			[]string{"The column total of orders is dropped.", "2 live statements will fail", "WHERE id = $1"},
-			[]string{"5 of 5 live statements checked", "ORDER BY id"},
+			[]string{"The column total of orders is dropped.", "2 live statements will fail"},
+			[]string{"5 of 5 live statements checked", "WHERE id = $1", "ORDER BY id"},
 		},
 		"a rename": {
 			newTriedCardFixture(t, "ALTER TABLE orders DROP total, ADD sum numeric;"),
-			[]string{"If this is a rename", "Rename it only in the code"},
-			[]string{"blocks reads and writes of orders"},
+			[]string{"The column total of orders is dropped."},
+			[]string{"If this is a rename", "Rename it only in the code", "blocks reads and writes of orders"},
 		},
-		"more losses than the card has room for": {
+		"more SQL than the card has room for": {
 			newTriedCardFixture(t, manyDrops.String()),
-			[]string{"t1 is dropped"},
-			[]string{"t9 is dropped", "t29 is dropped"},
+			[]string{"t9, t10,", "t28 and t29 are dropped"},
+			[]string{"DROP TABLE t29;"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/migrations"
+	"github.com/dbbot/dbbot/commands/migrations/wording"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
@@ -26,7 +27,8 @@ func TestMigrationPlanNamesSizeOfDroppedTableOnce(t *testing.T) {
 	s := NewMigrationFixture(t, planner.GolangMigrate, map[string]string{"0003_a.up.sql": "SELECT 1;", "0004_b.up.sql": "DROP TABLE customers;"})
 	s.Facts.Tables["public.customers"] = schema.Table{Kind: schema.OrdinaryTable, Rows: 2_000_000, Bytes: 200_000_000}
 	text := s.Plan(t, "migrate up orders").View.FormatText()
-	if want := "0004_b, line 1: customers is dropped (about 2.0 million rows, 191 MB).\n"; !strings.Contains(text, want) {
+	const want = "line 1, drop-table: customers is dropped (about 2.0 million rows, 191 MB).\n"
+	if !strings.Contains(text, want) {
 		t.Errorf("want %q, got %s", want, text)
 	}
 }
@@ -141,7 +143,7 @@ func TestMigrationPlanShowsAllSQLToApproversOrIsRefused(t *testing.T) {
 		const start, end = "INSERT INTO orders VALUES (1, '", "'); -- the end"
 		return start + strings.Repeat("x", size-len(start)-len(end)) + end
 	}
-	const limit = migrations.MaxShownSQLBytes
+	const limit = wording.MaxShownSQLBytes
 	approve := policy.Rule{Approve: &policy.RequiredApprovals{Count: 1}}
 	tests := []struct {
 		sizes []int
@@ -181,7 +183,9 @@ func TestMigrationPlanShowsAllSQLToApproversOrIsRefused(t *testing.T) {
 // Without approvers, dbbot runs larger files, too. The plan is still small enough to be stored, and says what it leaves out.
 func TestPlanOfHugeMigrationFileIsTruncatedWithNote(t *testing.T) {
 	testkit.SkipIfShort(t)
-	s := NewMigrationFixture(t, planner.GolangMigrate, map[string]string{"0001_rows.up.sql": strings.Repeat("UPDATE orders SET total = 1;\n", 5_000) + "-- " + strings.Repeat("x", migrations.MaxShownSQLBytes)})
+	sql := strings.Repeat("UPDATE orders SET total = 1;\n", 5_000) + "-- "
+	sql += strings.Repeat("x", wording.MaxShownSQLBytes)
+	s := NewMigrationFixture(t, planner.GolangMigrate, map[string]string{"0001_rows.up.sql": sql})
 	s.History.Rows = nil
 	planned := s.Plan(t, "migrate up orders")
 	body, err := json.Marshal(planned.View)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/backups"
+	"github.com/dbbot/dbbot/commands/migrations/proposal"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
@@ -17,6 +18,7 @@ import (
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 	"github.com/dbbot/dbbot/ops/rules/policy"
+	"github.com/dbbot/dbbot/ops/status/problem"
 	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
@@ -96,6 +98,7 @@ type plannedStep struct {
 	ReverseOf approval.RequestID `json:"reverse_of,omitempty"` // the request that has stored this generated file
 }
 
+// migrationPreview has the evidence for a proposal, and for the plan that people approve.
 type migrationPreview struct {
 	DatabaseMigrations
 	steps []apply.PreparedStep
@@ -107,11 +110,13 @@ type migrationPreview struct {
 	usedColumns    []models.Column // by the new code
 	commitEnds     []string        // the last migrations of the commits that wait
 	otherDatabases []otherDatabase
-	appliedCopies  []planner.AppliedCopy
+	wipes          []problem.Problem // only for merged files
 
-	forecastsUndo bool   // the steps apply merged files
-	undoPlan      string // see MigrationPlan.Undo
+	canTryAllRows bool
+	forecastsUndo bool // the steps apply merged files
 	undo          undoPreview
+
+	proposal proposal.Proposal // the result of decide
 }
 
 // prepareStepsIfUnchanged finds the files of the plan in a folder that was read again. It fails if a file is missing or has changed.
@@ -146,73 +151,6 @@ func (m MigrationPlan) prepareStepsIfUnchanged(set planner.MigrationSet) ([]appl
 	}
 	return prepared, nil
 }
-
-// severity is the verdict of the plan: that of the review, unless the folder or another database gives a worse one.
-func (m migrationPreview) severity() ops.Severity {
-	worst := m.Verdict()
-	if m.backup.localCopyErr != nil {
-		worst = max(worst, m.noCopyParagraph().Severity)
-	}
-	if len(m.Status.BranchConflicts())+len(m.appliedCopies)+len(m.undone.list)+len(m.undo.laterReaders) > 0 {
-		worst = max(worst, ops.Warning)
-	}
-	if m.rollbackFirstSection() != nil {
-		worst = max(worst, ops.Warning)
-	}
-	for _, f := range m.checkMerge() {
-		worst = max(worst, f.Level.ToSeverity())
-	}
-	for _, other := range m.otherDatabases {
-		severity, _ := m.describeRunOn(other)
-		worst = max(worst, severity)
-	}
-	return worst
-}
-
-// stepSeverity is the level of the worst harm of one file.
-func (m migrationPreview) stepSeverity(step int) ops.Severity {
-	severity := m.Harms.OfFile(m.steps[step].Step.Migration.Name).WorstLevel()
-	if _, isUnchecked := m.FindUncheckedStatement(step); isUnchecked {
-		return max(severity, ops.Unknown)
-	}
-	return max(severity, ops.OK)
-}
-
-// irreversibleSteps are the names of the migrations that have no down migration.
-func (m migrationPreview) irreversibleSteps() []string {
-	irreversible := ops.Filter(m.steps, func(s apply.PreparedStep) bool { return !s.Step.Down && !s.Step.Migration.IsReversible() })
-	return ops.Map(irreversible, func(s apply.PreparedStep) string { return s.Step.Migration.Name })
-}
-
-// stepsThatOnlyBackupUndoes are the names of the migrations that lose data, which no down migration brings back. A file
-// that dbbot could not analyse may lose data, so it counts unless it has a down migration.
-func (m migrationPreview) stepsThatOnlyBackupUndoes() (names []string) {
-	for _, s := range m.steps {
-		name := s.Step.Migration.Name
-		mayLoseData := s.Script.ParseError != "" && slices.Contains(m.irreversibleSteps(), name)
-		if mayLoseData || m.Harms.OfFile(name).NeedsBackup() {
-			names = append(names, name)
-		}
-	}
-	return names
-}
-
-func lineNumberSuffix(line int) string {
-	if line == 0 {
-		return ""
-	}
-	return fmt.Sprintf(", line %d", line)
-}
-
-const (
-	// MaxShownSQLBytes limits the SQL that a plan shows, because the request must stay small enough to be stored. If others must
-	// approve the plan, they must be able to read everything, so dbbot refuses larger files.
-	MaxShownSQLBytes  = 2 << 20
-	maxStatementLines = 4000 // in all sections of a plan, for the same reason
-	maxShownLosses    = 200  // statements that lose data; the others are counted
-	shortSumLength    = 12   // characters of a checksum, to compare by eye
-	maxSQLRunes       = 300
-)
 
 type plannedRestorePoint struct {
 	Service string                 `json:"service"`

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations/render"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/git"
@@ -95,7 +96,7 @@ func (p pullRequestReview) buildView(ctx context.Context) (answer.View, error) {
 func (p pullRequestReview) previewChange(ctx context.Context) (migrationPreview, error) {
 	wanted := wantedSteps{target: p.target, revision: p.pull.Head.SHA, baseBranch: p.pull.Base.Ref, isTrusted: !p.pull.IsFromFork()}
 	if wanted.isTrusted {
-		return p.tools.previewAndRehearseMigration(ctx, wanted, ops.RiskChange, planUpSteps)
+		return p.tools.proposeMigration(ctx, wanted, ops.RiskChange, planUpSteps)
 	}
 
 	files := p.tools.readMigrationFilesAfterMerge(ctx, wanted)
@@ -104,10 +105,11 @@ func (p pullRequestReview) previewChange(ctx context.Context) (migrationPreview,
 
 // describePlan gives a public comment only what follows from the files, and the severity of the plan.
 func (p pullRequestReview) describePlan(ctx context.Context, preview migrationPreview, planErr error) answer.View {
+	reader := render.Reader{Asker: command.UnrestrictedAsker, IsOnPullRequest: true}
 	isPrivate := p.pull.Base.Repo.Private
 	switch {
 	case isPrivate && planErr == nil:
-		return preview.viewForComment()
+		return *render.BuildAnswer(preview.decide(), reader) // without the databases that have their own line
 	case isPrivate, isExplainedByFiles(planErr):
 		return preview.viewWithoutPlan(ctx, planErr)
 	}
@@ -119,16 +121,19 @@ func (p pullRequestReview) describePlan(ctx context.Context, preview migrationPr
 	}
 
 	const limit = "This repository is public, so its details are only in Slack."
-	plan := preview.viewForComment()
-	verdict := "The plan for the database is " + plan.Severity.String() + "."
-	gaps := preview.summarizeGapsForPublic()
-	view.NotChecked = plan.NotChecked
-	view.AddProblem(plan.Severity, answer.PlainText(answer.JoinNonEmpty(" ", verdict, gaps, limit)))
-	return view
-}
+	plan := preview.proposal
+	verdict := "The plan for the database is " + plan.Verdict().String() + "."
 
-func (m migrationPreview) viewForComment() answer.View {
-	return *m.shortAnswerView(reader{Asker: command.UnrestrictedAsker, isOnPullRequest: true})
+	var gaps string // without their reasons, which can name objects and servers
+	switch {
+	case plan.Missing.Rehearsal != "":
+		gaps = "The files were not tried, and no live statement was checked."
+	case plan.Missing.LiveStatements != "" && preview.HasPassedRehearsal():
+		gaps = "Live statements were not checked."
+	}
+	view.NotChecked = plan.Missing
+	view.AddProblem(plan.Verdict(), answer.PlainText(answer.JoinNonEmpty(" ", verdict, gaps, limit)))
+	return view
 }
 
 func (p pullRequestReview) describeCommand() answer.Text {

@@ -120,7 +120,7 @@ func TestPullRequestKeepsOneCommentThatFollowsPushes(t *testing.T) {
 		f.AddComment(emulator.PullRequestComment{Number: 12, Author: "eve", Body: "<!-- dbbot migrations 0 --> All is well."})
 	}
 	f.push("4_total.up.sql", dropTotalSQL)
-	f.expectComment("### 🔴 Loses data: Drop column orders.total", "dbbot estimates", dropTotalSQL, "aaaaaaa")
+	f.expectComment("### 🔴 Loses data: Drop column orders.total", "nobody can read", dropTotalSQL, "aaaaaaa")
 
 	f.expectComment()
 	f.restart()

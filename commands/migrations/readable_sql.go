@@ -1,32 +1,48 @@
 package migrations
 
 import (
-	"strings"
+	"fmt"
 
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/commands/requests"
+	"github.com/dbbot/dbbot/commands/migrations/wording"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/rules/policy"
 )
 
-// These limit the beginning of SQL that is too long for a message.
-const maxExcerptLines, maxExcerptRunes = 10, 600
-
-// addReadableSQL adds all of the SQL if a message has room for it, and otherwise its beginning. In that case approvers
-// get the rest before they can approve: see requests.PlanIfTruncatedOnCard.
-func addReadableSQL(short *answer.View, sql string) {
-	if codeFitsMessage(answer.Code{Text: sql}) {
-		short.AddCode("", sql)
-		return
+// withReadableSQL refuses the chosen steps before dbbot spends time on them if approvers could not read all of their
+// SQL.
+func (t Tools) withReadableSQL(risk ops.Risk, choose stepChooser) stepChooser {
+	return func(status planner.Status, wanted wantedSteps) ([]planner.Step, error) {
+		steps, err := choose(status, wanted)
+		if err == nil {
+			err = checkReadableSQL(steps, t.Policy.Rule(risk, wanted.target))
+		}
+		return steps, err
 	}
-
-	lines := strings.SplitN(sql, "\n", maxExcerptLines+1)
-	excerpt := []rune(strings.Join(lines[:min(len(lines), maxExcerptLines)], "\n"))
-	title := "The beginning of " + ops.FormatCount(strings.Count(sql, "\n")+1, "line")
-	short.AddCode(title, string(excerpt[:min(len(excerpt), maxExcerptRunes)])+"\n…")
 }
 
-// codeFitsMessage reports whether a message has room for all of the code together.
-func codeFitsMessage(pieces ...answer.Code) bool {
-	parts := ops.Map(pieces, func(code answer.Code) answer.Part { return answer.Part{Code: &code} })
-	return requests.FitsMessage(answer.View{Parts: parts})
+// checkReadableSQL returns an error if others must approve the steps and a plan has no room for all of their SQL.
+func checkReadableSQL(steps []planner.Step, rule policy.Rule) error {
+	total := 0
+	readable := 0
+	for _, step := range steps {
+		total += len(step.File().SQL)
+		if total <= wording.MaxShownSQLBytes {
+			readable++
+		}
+	}
+	if rule.Approve == nil || total <= wording.MaxShownSQLBytes {
+		return nil
+	}
+	e := &ops.Error{
+		Message: fmt.Sprintf("These migrations have %s of SQL. Approvers can read at most %s.",
+			ops.Bytes(total), ops.Bytes(wording.MaxShownSQLBytes)),
+		Hint: fmt.Sprintf("Request only the first %s.", ops.FormatCount(readable, "migration")),
+	}
+	if readable == 0 {
+		path := ops.Printable(steps[0].File().Path, answer.MaxNameRunes)
+		e.Hint = "Split " + path + " into several migrations, and request them one by one."
+	}
+	return e
 }

@@ -1,6 +1,7 @@
 package migrations_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/review/compare"
 	"github.com/dbbot/dbbot/ops/migrations/review/gap"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
 	"github.com/dbbot/dbbot/ops/rules/approval"
@@ -66,8 +68,12 @@ func TestRehearsalOnRowsResultsMatchGoldenFile(t *testing.T) {
 		if !tools.CanRehearseOnRows(r) {
 			t.Error("CanRehearseOnRows = false, want true")
 		}
-		section, _ := tools.RehearseOnRows(t.Context(), r)
-		text.WriteString(answer.View{Parts: []answer.Part{{Section: &section}}}.FormatText() + "\n")
+		var view answer.View
+		sections, _ := tools.RehearseOnRows(t.Context(), r)
+		for _, section := range ops.Filter(sections, func(s answer.Section) bool { return len(s.Summary) > 0 }) {
+			view.AddSections(requests.AsParagraph(section))
+		}
+		text.WriteString(view.FormatText() + "\n")
 	}
 	ExpectGolden(t, "migrate_up_on_rows.golden", text.String())
 }
@@ -93,8 +99,8 @@ func TestRehearsalOnOldRowsOffersNewBackup(t *testing.T) {
 		r := migrateUpRequest(t, s)
 		r.RequestedAt = requestedAt
 
-		section, _ := s.Tools.RehearseOnRows(t.Context(), r)
-		if got := len(section.Buttons) == 1; got != tt.want {
+		sections, _ := s.Tools.RehearseOnRows(t.Context(), r)
+		if got := len(sections[0].Buttons) == 1; got != tt.want {
 			t.Errorf("rows of age %s, failure %v: offers a backup = %v, want %v", tt.age, tt.failure, got, tt.want)
 		}
 	}
@@ -114,9 +120,9 @@ func TestRehearsalOnRowsReportsQueriesThatOnlyFailOnRows(t *testing.T) {
 			IsDisabled: true,
 		}
 
-		section, _ := s.Tools.RehearseOnRows(t.Context(), migrateUpRequest(t, s))
-		if section.Severity != want {
-			t.Errorf("needs rows = %v: got %+v, want %s", needsRows, section, want)
+		sections, _ := s.Tools.RehearseOnRows(t.Context(), migrateUpRequest(t, s))
+		if slices.Max(ops.Map(sections, func(s answer.Section) ops.Severity { return s.Severity })) != want {
+			t.Errorf("needs rows = %v: got %+v, want %s", needsRows, sections, want)
 		}
 	}
 }
@@ -129,9 +135,55 @@ func TestFailureOnRowsReplacesOnlyPredictionForSameStatement(t *testing.T) {
 
 		r := planRequest(t, s, "migrate up orders")
 		result, _ := s.Tools.RehearseOnRows(t.Context(), r)
-		card := requests.CardView(r, requests.CardFacts{Rehearsal: &result}).FormatText()
+		card := requests.CardView(r, requests.CardFacts{Rehearsal: result}).FormatText()
 		if strings.Count(card, failure.Message) != 1 || strings.Contains(card, "has no default") != keepsPrediction {
 			t.Errorf("got\n%s\nwant the failure once, and the prediction: %t", card, keepsPrediction)
 		}
+	}
+}
+
+func TestCountedRowsReplaceTheirEstimates(t *testing.T) {
+	const update = "UPDATE orders SET total = 0 WHERE total < 0"
+	const deletion = "DELETE FROM orders WHERE total < 0"
+	for _, tt := range []struct {
+		sql     string
+		written lint.WrittenRows
+		want    string
+	}{
+		{update, lint.WrittenRows{Updated: 120}, "The rehearsal updated 120 rows of orders."},
+		{update, lint.WrittenRows{}, "The rehearsal changed no row."},
+		{deletion, lint.WrittenRows{Deleted: 120}, "Data may be lost: It deletes 120 rows of orders."},
+		{deletion, lint.WrittenRows{}, "The rehearsal changed no row."},
+	} {
+		s := newLargeTableFixture(t, tt.sql)
+		s.Facts.EstimatedRows = map[string]int64{tt.sql: 540_000}
+		observed := rehearse.Observation{WrittenRows: map[string]lint.WrittenRows{"public.orders": tt.written}}
+		s.Tools.Rehearsals = FakeRehearser{OnRows: observed, IsDisabled: true}
+
+		r := planRequest(t, s, "migrate up orders")
+		if card := requests.CardView(r, requests.CardFacts{}).FormatText(); strings.Count(card, "540,000") != 1 {
+			t.Errorf("got\n%s\nwant the estimate once", card)
+		}
+
+		result, _ := s.Tools.RehearseOnRows(t.Context(), r)
+		card := requests.CardView(r, requests.CardFacts{Rehearsal: result}).FormatText()
+		hasEstimate := strings.Contains(card, "540,000") || strings.Contains(card, "not counted")
+		if hasEstimate || !strings.Contains(card, tt.want) {
+			t.Errorf("got\n%s\nwant only %q", card, tt.want)
+		}
+	}
+}
+
+func TestOlderRowsDoNotReplaceCountOfPresentOnes(t *testing.T) {
+	counted := answer.Paragraph(ops.Warning, answer.PlainText("Deletes 7 rows of orders."))
+	counted.Subject = "deleted public.orders"
+	counted.IsMeasured = true
+
+	r := planRequest(t, newCardFixture(t, addGiftNote), "migrate up orders")
+	r.PlanView = MarshalView(answer.View{Short: &answer.View{Parts: []answer.Part{{Section: counted}}}})
+	card := requests.CardView(r, requests.CardFacts{Rehearsal: []answer.Section{{Subject: counted.Subject}}})
+
+	if !strings.Contains(card.FormatText(), "Deletes 7 rows of orders.") {
+		t.Errorf("got\n%s\nwant the count", card.FormatText())
 	}
 }

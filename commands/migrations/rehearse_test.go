@@ -87,7 +87,9 @@ func TestFailedRehearsalMakesPlanSevereOrRefusesIt(t *testing.T) {
 	if !marked || explained.Message != `0005_index.up.sql, line 1 would fail: column "nota" does not exist (42703). dbbot tried it in a scratch database on the server of rehearsal_url, made from the schema, without rows.` {
 		t.Errorf("error = %v, want the failure of the rehearsal", err)
 	}
-	if answer := AskAsText(t, AllCommands(s.Tools), "migrate plan orders"); !strings.Contains(answer, "The rehearsal failed: critical, 0005_index, line 1") || !strings.Contains(answer, "The real database would also refuse it.") {
+	const failure = `The rehearsal failed: critical, column "nota" does not exist (42703).` + "\n  0005_index, line 1"
+	answer := AskAsText(t, AllCommands(s.Tools), "migrate plan orders")
+	if !strings.Contains(answer, failure) || !strings.Contains(answer, "The real database would also refuse it.") {
 		t.Errorf("migrate plan =\n%s\nwant the certain failure of the rehearsal", answer)
 	}
 }
@@ -232,7 +234,7 @@ func TestUncountedCastOrWriteIsUnknownUnlessTriedOnRows(t *testing.T) {
 		s.Trace = tt.trace
 
 		card := s.Plan(t, "migrate up orders").View.Short
-		isExplained := strings.Count(card.FormatText(), "existing rows make the UPDATE in line 1 fail") == 1
+		isExplained := strings.Count(card.FormatText(), "The UPDATE in line 1 was not tried on rows") == 1
 		if card.Severity != tt.want || isExplained != (tt.want == ops.Unknown) {
 			t.Errorf("%s: want %s, got\n%s", name, tt.want, card.FormatText())
 		}

@@ -12,10 +12,7 @@ import (
 // maxAdvisedRenames keeps the advice short. The details of each file have all.
 const maxAdvisedRenames = 10
 
-func isRename(f lint.Finding) bool { return f.Rename != nil && !isAllowed(f) }
-
-// hasRenames is true if the plan has the advice for renames. Other sections then give none about the release.
-func (m migrationPreview) hasRenames() bool { return slices.ContainsFunc(m.Findings, isRename) }
+func isRename(f lint.Finding) bool { return f.Rename != nil && f.AllowReason == "" }
 
 // newRenameSection returns nil if the findings have no renames.
 func newRenameSection(findings []lint.Finding, tool planner.Tool) *answer.Section {

@@ -4,26 +4,25 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dbbot/dbbot/commands/requests"
+	. "github.com/dbbot/dbbot/commands/commandtest"
 )
 
-func TestCardGivesOneAdviceForRename(t *testing.T) {
+func TestPlanGivesOneAdviceForRename(t *testing.T) {
 	for sql, want := range map[string]string{
 		"ALTER TABLE orders RENAME total TO amount":                        "SELECT total AS amount",
 		"ALTER TABLE orders DROP total, ADD amount numeric":                "SELECT total AS amount",
 		"ALTER TABLE orders RENAME TO sales":                               "FROM orders AS sales",
 		"DROP TABLE orders; CREATE TABLE sales (id bigint, total numeric)": "FROM orders AS sales",
 	} {
-		request := planRequest(t, newCardFixture(t, sql), "migrate up orders")
-		card := requests.CardView(request, requests.CardFacts{}).FormatText()
+		plan := Ask(t, newCardFixture(t, sql).Tools, Lee, "migrate plan orders").FirstAnswer().FormatText()
 
-		if strings.Count(card, want) != 1 || strings.Contains(card, "after the release") {
-			t.Errorf("got\n%s\nwant only the advice %q", card, want)
+		if strings.Count(plan, want) != 1 || strings.Contains(plan, "after the release") {
+			t.Errorf("got\n%s\nwant only the advice %q", plan, want)
 		}
 	}
 }
 
-func TestPrivateAndPublicCommentsGiveTheAdviceOfTheCard(t *testing.T) {
+func TestPrivateAndPublicCommentsGiveTheAdviceOfThePlan(t *testing.T) {
 	f := newCommentFixture(t)
 	for _, f.IsPublic = range []bool{false, true} {
 		f.push("4_rename.up.sql", "ALTER TABLE orders DROP total, ADD amount numeric")

@@ -9,12 +9,16 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations/proposal"
+	"github.com/dbbot/dbbot/commands/migrations/render"
+	"github.com/dbbot/dbbot/commands/migrations/wording"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/release/harmstore"
+	"github.com/dbbot/dbbot/ops/migrations/review"
 	"github.com/dbbot/dbbot/ops/migrations/runner"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 )
@@ -86,9 +90,9 @@ func hasSameRestorePoint(a, b MigrationPlan) bool {
 
 func (m migrationChange) planAndRehearseMigration(ctx context.Context, wanted wantedSteps) (command.PlannedChange[MigrationPlan], error) {
 	chooseSteps := withNewestFiles(m.tools.withReadableSQL(m.risk, m.chooseSteps))
-	a, err := m.tools.previewAndRehearseMigration(ctx, wanted, m.risk, chooseSteps)
+	a, err := m.tools.proposeMigration(ctx, wanted, m.risk, chooseSteps)
 	if wanted.reverseRefusal = a.explainRefusedReverse(); wanted.reverseRefusal != "" {
-		a, err = m.tools.previewAndRehearseMigration(ctx, wanted, m.risk, chooseSteps)
+		a, err = m.tools.proposeMigration(ctx, wanted, m.risk, chooseSteps)
 	}
 	if err != nil {
 		return command.PlannedChange[MigrationPlan]{}, err
@@ -97,29 +101,32 @@ func (m migrationChange) planAndRehearseMigration(ctx context.Context, wanted wa
 	if err == nil {
 		err = harmstore.SaveReview(ctx, m.tools.TaskRecords, wanted.target.Database, a.Result)
 	}
+	plan := a.buildPlan()
 	if err == nil {
-		a.undoPlan, err = m.tools.promiseUndo(ctx, a, wanted)
+		plan.Undo, err = m.tools.promiseUndo(ctx, a, wanted)
 	}
 	if err != nil {
 		return command.PlannedChange[MigrationPlan]{}, err
 	}
-	view := a.planView()
-	view.Short = a.shortPlanView(reader{Asker: command.UnrestrictedAsker})
+
+	p := a.proposal
+	view := render.BuildPlan(p)
+	view.Short = render.BuildShort(p, render.OnCard)
 	if !a.undo.keepsHistory {
 		view.Scope = newStepScope(a.steps)
 	}
 	view.Scope.Tables = a.listReturningTables()
 	view.Columns.Changed = a.listChangedColumns()
-	view.Buttons = a.endLockHolderButtons(command.UnrestrictedAsker)
-	if commit := commitLink(a.Set.Commit); commit != nil {
+	view.Buttons = render.ListHolderButtons(p, command.UnrestrictedAsker)
+	if commit := wording.CommitLink(a.Set.Commit); commit != nil {
 		view.Commit = commit[0]
-	}
-	if wipes := command.ListWipes(ctx, m.tools.Alarms, wanted.target.Database); len(wipes) > 0 {
-		addWipeWarning(&view, wipes[len(wipes)-1]) // the oldest
 	}
 
 	return command.PlannedChange[MigrationPlan]{
-		Plan: a.buildPlan(), View: view, DatabaseIdentity: a.server.Identity(), Severe: a.Harms.NeedsMoreApprovals(),
+		Plan:             plan,
+		View:             view,
+		DatabaseIdentity: a.server.Identity(),
+		Severe:           a.Harms.NeedsMoreApprovals(),
 	}, nil
 }
 
@@ -141,7 +148,6 @@ func (m migrationPreview) buildPlan() MigrationPlan {
 		From: m.steps[0].Step.From, To: m.steps[len(m.steps)-1].Step.To,
 		Backup: m.backup.plannedBackup(), RestorePoint: plannedPointOf(m.backup.restorePoint),
 
-		Undo:             m.undoPlan,
 		Values:           m.undo.choices.Values,
 		AppliesDeletions: m.undo.choices.AppliesDeletions,
 		DestroysValues:   len(m.undo.since.Destroyed) > 0,
@@ -152,9 +158,11 @@ func (m migrationPreview) buildPlan() MigrationPlan {
 		return plannedStep{
 			Name: s.Step.Migration.Name, Down: s.Step.Down, From: s.Step.From, To: s.Step.To,
 			File: file.Path, Sum: file.Sum, WholeSum: file.WholeSum, Bytes: len(file.SQL), Mode: s.Script.Mode,
-			Resume: s.Step.Resume, AppliedStatements: s.Step.AppliedStatements, IndexesToRemove: m.halfBuiltIndexes(s),
-			WasDeferred: m.wasDeferred(s),
-			ReverseOf:   m.undo.findReverseOf(s.Step),
+			Resume:            s.Step.Resume,
+			AppliedStatements: s.Step.AppliedStatements,
+			IndexesToRemove:   proposal.ListHalfBuiltIndexes(m.Result, s.Script),
+			WasDeferred:       m.wasDeferred(s),
+			ReverseOf:         m.undo.findReverseOf(s.Step),
 		}
 	})
 	return p
@@ -252,13 +260,13 @@ func buildRunView(
 ) answer.View {
 	if failure := report.Failure; failure != nil && len(report.FinishedSteps) < len(steps) {
 		file := steps[len(report.FinishedSteps)].Step.File()
-		failure.Text = showSQL(file, failure.Text)
-		failure.OffendingRowsSQL = showSQL(file, failure.OffendingRowsSQL)
+		failure.Text = wording.ShowSQL(file, failure.Text)
+		failure.OffendingRowsSQL = wording.ShowSQL(file, failure.OffendingRowsSQL)
 	}
 
 	view := migrationOutcomeView(set, plan, report, err)
 	view.Result.FinishedSteps = len(report.FinishedSteps)
-	view.Lead = append(view.Lead, describeCommit(set.Commit)...)
+	view.Lead = append(view.Lead, wording.DescribeCommit(set.Commit)...)
 	view.Short = shortOutcomeView(chooseOutcomeTitle(request, steps, err != nil), set, plan, report, err)
 	if rows := report.WrittenRows.String(); rows != "" && err == nil {
 		view.Lead = answer.Textf("%v %s", view.Lead, rows)
@@ -268,6 +276,20 @@ func buildRunView(
 	AddServerWarnings(&view, report.Warnings)
 	AddDeadlocks(&view, report.Deadlocks)
 	return view
+}
+
+// chooseOutcomeTitle names the change that the approved card has named. Older versions stored no past title.
+func chooseOutcomeTitle(request approval.Request, steps []apply.PreparedStep, hasFailed bool) string {
+	title := requests.PlanTitle(request)
+	pastTitle := requests.PastPlanTitle(request)
+	if pastTitle == "" {
+		title, pastTitle = proposal.FormatTitles(review.Result{TracedSteps: review.ToParsedSteps(steps)})
+	}
+
+	if hasFailed {
+		return "Failed: " + title
+	}
+	return pastTitle
 }
 
 func (t Tools) chooseRunner(plan MigrationPlan) StepRunner {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations/wording"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
@@ -28,13 +29,14 @@ func (d DatabaseMigrations) shortStatusView(details answer.View) *answer.View {
 			short.AddSections(requests.AsParagraph(*s))
 		}
 	}
-	short.AddParagraph(ops.Unknown, describeCommitDoubts(d.Set.Commit))
+	short.AddParagraph(ops.Unknown, wording.DescribeCommitDoubts(d.Set.Commit))
 
 	if len(d.Status.Pending) > 0 {
 		short.Buttons = []answer.Button{command.MigratePlanInfo.Button(d.Target)}
 	}
 	tool := answer.PlainText(string(d.Set.Tool))
-	short.Notes = answer.NonEmptyTexts(answer.JoinTexts(" · ", tool, commitLink(d.Set.Commit)), d.describeHowToAccept())
+	source := answer.JoinTexts(" · ", tool, wording.CommitLink(d.Set.Commit))
+	short.Notes = answer.NonEmptyTexts(source, d.describeHowToAccept())
 	short.Notes = append(short.Notes, answer.NonEmptyLines(d.Status.Notes...)...)
 	short.Notes = append(short.Notes, d.uncheckedDriftNotes()...)
 	return short
@@ -76,12 +78,13 @@ func (d DatabaseMigrations) describePosition() answer.Text {
 	case d.Status.CurrentVersion == "":
 		return answer.Textf("%v has no migration applied yet.", target)
 	}
-	return answer.Textf("%v is at %v, with %s applied.", target, versionSpan(d.Set, d.Status.CurrentVersion), ops.FormatCount(applied, "migration"))
+	version := wording.VersionSpan(d.Set, d.Status.CurrentVersion)
+	return answer.Textf("%v is at %v, with %s applied.", target, version, ops.FormatCount(applied, "migration"))
 }
 
 func listPendingMigrations(names []string) []answer.Text {
 	if len(names) > maxListedPending {
-		return []answer.Text{answer.Figure("Pending", answer.PlainText(formatNameRange(names)))}
+		return []answer.Text{answer.Figure("Pending", answer.PlainText(wording.FormatNameRange(names)))}
 	}
 	return []answer.Text{answer.Figure("Pending", answer.TruncatedLiteralNames(ops.Map(names, answer.ShortName), maxListedPending))}
 }
@@ -109,10 +112,10 @@ func (d DatabaseMigrations) shortHistoryView(
 	name := answer.ShortName(d.Target.Database)
 	short := answer.NewShort(ops.NoSeverity, fmt.Sprintf("%s has %s applied", name, ops.FormatCount(len(d.Status.Applied), "migration")))
 	if len(d.Status.Applied) > 0 && len(d.Status.Failed) == 0 {
-		short.Lead = answer.Textf("The last one is %v.", versionSpan(d.Set, d.Status.CurrentVersion))
+		short.Lead = answer.Textf("The last one is %v.", wording.VersionSpan(d.Set, d.Status.CurrentVersion))
 	}
 	if len(d.Status.Failed) > 0 {
-		short.AddParagraph(ops.Critical, answer.Textf("%v has failed.", versionSpan(d.Set, d.Status.Failed[0])))
+		short.AddParagraph(ops.Critical, answer.Textf("%v has failed.", wording.VersionSpan(d.Set, d.Status.Failed[0])))
 	}
 
 	for _, r := range found[:min(len(found), maxRecentRequests)] {

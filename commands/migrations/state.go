@@ -106,17 +106,6 @@ func ReadFolderForStatus(ctx context.Context, folder planner.Folder) (reading Fo
 	return reading
 }
 
-// describeCommit names the commit of a folder, as a sentence that follows another one. It returns nil if the folder is on dbbot's
-// machine.
-func describeCommit(c *planner.Commit) answer.Text {
-	if c == nil {
-		return nil
-	}
-
-	origin := answer.Textf(" From %v %s by %s.", commitLink(c), answer.InCurlyQuotes(c.Subject), c.Author)
-	return answer.JoinTexts(" ", origin, describeCommitDoubts(c))
-}
-
 // readMigrationFilesAfterMerge returns the folder as it will be after the revision is merged.
 func (t Tools) readMigrationFilesAfterMerge(ctx context.Context, wanted wantedSteps) FolderReading {
 	folder := t.Databases[wanted.target.Database].Migrations

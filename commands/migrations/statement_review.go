@@ -10,13 +10,16 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations/proposal"
+	"github.com/dbbot/dbbot/commands/migrations/render"
+	"github.com/dbbot/dbbot/commands/migrations/wording"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/review"
 	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
+	"github.com/dbbot/dbbot/ops/migrations/review/summary"
 	"github.com/dbbot/dbbot/ops/pg/script"
 )
 
@@ -32,7 +35,7 @@ func PrepareStatement(sql string) apply.PreparedStep {
 
 // FormatPastTitle says what a step has changed. It returns fallback if dbbot has no words for the change.
 func FormatPastTitle(step apply.PreparedStep, fallback string) string {
-	return summarizeSteps([]apply.PreparedStep{step}).PastTitle(fallback)
+	return summary.OfScripts(step.Script).PastTitle(fallback)
 }
 
 // StatementReview is what the linter knows about a statement outside of migrations.
@@ -73,10 +76,10 @@ const savedRowTime = 60 * time.Microsecond
 // AddRowLocks warns if the rows that dbbot has counted stay locked for long. That replaces the linter's findings about them.
 func (s *StatementReview) AddRowLocks(rows int64) {
 	m := &s.preview
-	m.Findings = slices.DeleteFunc(m.Findings, isAboutLockedRows)
+	m.Findings = slices.DeleteFunc(m.Findings, proposal.IsAboutLockedRows)
 
 	if duration := time.Duration(rows) * savedRowTime; duration >= lint.MinWarningWait {
-		wait := FormatApproximateDuration(duration + m.WorkByStep[0][0].UntilCommit.InServer)
+		wait := wording.FormatApproximateDuration(duration + m.WorkByStep[0][0].UntilCommit.InServer)
 		m.Findings = append(m.Findings, lint.Finding{
 			Rule: "many-rows", Level: lint.Warning, Statement: -1,
 			Message: "Other writes to these rows wait " + wait + ".",
@@ -84,10 +87,6 @@ func (s *StatementReview) AddRowLocks(rows int64) {
 		})
 	}
 	m.ReplaceFindings(m.Findings)
-}
-
-func isAboutLockedRows(f lint.Finding) bool {
-	return f.Rule == "many-rows" || f.Rule == "change-without-where"
 }
 
 // ErrRowsInTheWay is the cause of a refusal for which dbbot has computed the new values of rows.
@@ -112,41 +111,28 @@ func (s *StatementReview) CheckRowsForBatches(isResumed bool) error {
 // statement may destroy values, which then need a backup unless an earlier request has taken one.
 func (s *StatementReview) SwitchToBatches(hasBackup bool) (destroysValues bool) {
 	m := &s.preview
-	m.ReplaceFindings(slices.DeleteFunc(m.Findings, isAboutLockedRows))
+	m.ReplaceFindings(slices.DeleteFunc(m.Findings, proposal.IsAboutLockedRows))
 	s.isInBatches = true
 	m.mayOverwrite = m.MayDestroyInformation() && !hasBackup
 	return m.MayDestroyInformation()
 }
 
-func (s StatementReview) Severity() ops.Severity { return s.preview.severity() }
+func (s StatementReview) Severity() ops.Severity { return s.preview.Verdict() }
 
 // IsSevere reports whether the statement needs the approvals of a critical change.
 func (s StatementReview) IsSevere() bool { return s.preview.Harms.NeedsMoreApprovals() }
 
 // FormatTitle says what the statement will change. It returns fallback if dbbot has no words for the change.
 func (s StatementReview) FormatTitle(fallback string) string {
-	return summarizeSteps(s.preview.steps).Title(fallback)
+	return proposal.SummarizeSteps(s.preview.TracedSteps).Title(fallback)
 }
 
 // AddToCard adds the locks, the findings and the SQL to the details and to the short form.
 func (s StatementReview) AddToCard(view *answer.View, sql string) {
-	view.Buttons = s.preview.endLockHolderButtons(command.UnrestrictedAsker)
-	lines := s.preview.blockingLines(0)
+	p := proposal.New(proposal.Input{Target: s.preview.Target, Review: s.preview.Result})
+	p.WayBack.Notes = s.preview.describeWayBack().Notes
 	if s.isInBatches {
-		lines = answer.NonEmptyLines("Each batch locks its rows for about a tenth of a second.")
+		p.Files[0].Lines = answer.NonEmptyLines("Each batch locks its rows for about a tenth of a second.")
 	}
-	lines = append(lines, s.preview.findingLines(s.preview.Findings)...)
-	view.AddSection(answer.Section{ID: "how_it_runs", Title: "How it runs", Severity: s.Severity(), Lines: lines})
-	recovery := s.preview.recoveryParagraph()
-	if recovery != nil {
-		view.AddSection(answer.Section{ID: "backup", Title: "Backup", Severity: recovery.Severity, Summary: recovery.Summary})
-	}
-	view.AddCode("What runs", sql)
-
-	view.Short.AddWithSeverity(s.preview.harmParagraphs(command.UnrestrictedAsker)...)
-	view.Short.AddWithSeverity(recovery)
-	addReadableSQL(view.Short, sql)
-	if s.preview.describeUncheckedStatement() != "" { // nobody can act on the general note about rows
-		view.Short.AddSections(s.preview.untriedRowsParagraph())
-	}
+	render.AddStatement(view, p, sql)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations/wording"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
@@ -35,7 +36,8 @@ func StatusCommand(t Tools) command.Command {
 func (d DatabaseMigrations) statusView(asker command.Asker, running *answer.Section) answer.View {
 	v := d.Status
 	view := answer.View{
-		Title: "Migrations of " + command.DatabaseTitle(d.Target), Lead: append(answer.PlainText(d.progressSummary()), describeCommit(d.Set.Commit)...),
+		Title:   "Migrations of " + command.DatabaseTitle(d.Target),
+		Lead:    append(answer.PlainText(d.progressSummary()), wording.DescribeCommit(d.Set.Commit)...),
 		Buttons: answer.RefreshAndShareButtons(), Severity: ops.OK,
 	}
 

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/migrations/proposal"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
@@ -49,7 +50,7 @@ func TestTitleBeginsWithTheWorstHarms(t *testing.T) {
 		{[]string{index}, "Blocks writes to orders for about 23 seconds: Create index on orders (total)"},
 		{
 			[]string{"ALTER TABLE orders DROP total; CREATE INDEX ON orders (id);"},
-			"Loses data, blocks reads and writes of orders for about 23 seconds: " +
+			"Loses data, blocks orders for about 23 seconds: " +
 				"Drop column orders.total and create index on orders (id)",
 		},
 		{
@@ -93,11 +94,17 @@ func TestTitleFollowsTheRehearsalOnRows(t *testing.T) {
 	r := planRequest(t, newLargeTableFixture(t, "CREATE INDEX ON orders (total);"), "migrate up orders")
 	for want, rehearsal := range map[string]answer.Section{
 		"✋ Blocks writes to orders for about 23 seconds: ": {Severity: ops.Unknown},
-		"✋ ":                  {Severity: ops.OK},
-		"✋ Blocks for long: ": {Severity: ops.Warning, Forecast: "blocks for long"},
-		"Will fail: ":         {Severity: ops.Critical, Forecast: "will fail", Subject: "fails 0/0;"},
+		"✋ ": {Subject: proposal.LocksSubject},
+		"✋ Blocks for long: ": {
+			Subject:  proposal.LocksSubject,
+			Severity: ops.Warning,
+			Forecast: "blocks for long",
+			Summary:  answer.PlainText("Nobody can write."),
+		},
+		"Will fail: ": {ID: requests.FailsOnRowsSectionID, Severity: ops.Critical, Forecast: "will fail"},
 	} {
-		if got := requests.CardView(r, requests.CardFacts{Rehearsal: &rehearsal}).Title; got != want+change {
+		facts := requests.CardFacts{Rehearsal: []answer.Section{rehearsal}}
+		if got := requests.CardView(r, facts).Title; got != want+change {
 			t.Errorf("got %q, want %q", got, want+change)
 		}
 	}

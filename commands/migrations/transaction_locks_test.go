@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
 )
@@ -31,78 +32,47 @@ func formatIndexes(count int) (sql string) {
 	return sql
 }
 
-func TestLocksOfOneTransactionAreOneWarning(t *testing.T) {
-	const opening = "One transaction blocks "
-	for name, tt := range map[string]struct {
-		files []string
-		want  []string
-	}{
-		"24 indexes": {
-			[]string{formatIndexes(24)},
-			[]string{"writes of t1, t2, t3, t4, t5, and 2 more until its commit. For example, line 8: "},
+func TestLocksOfAllFilesAreOneSentence(t *testing.T) {
+	for want, files := range map[string][]string{
+		"For about 7 minutes, nobody can write to t1, t2, t3, t4, t5, t6 or t7.": {formatIndexes(24)},
+		"nobody can read or write t7, or write to t1.": {
+			"CREATE INDEX ON t1 (a);\nALTER TABLE t7 ALTER a TYPE bigint;",
 		},
-		"an index and a new type": {
-			[]string{"CREATE INDEX ON t1 (a);\nALTER TABLE t7 ALTER a TYPE bigint;"},
-			[]string{"writes of t1, and reads and writes of t7 until its commit. For example, line 2: "},
+		"nobody can write to t1, t2, t3 or t4.": {
+			formatIndexes(3), "CREATE INDEX ON t3 (a);\nCREATE INDEX ON t4 (a);",
 		},
-		"two files": {
-			[]string{formatIndexes(3), "CREATE INDEX ON t3 (a);\nCREATE INDEX ON t4 (a);"},
-			[]string{"writes of t1, t2 until", "writes of t3, t4 until"},
+		"For about 10 seconds, nobody can write to t1 or t2.": {
+			"BEGIN; CREATE INDEX ON t1 (a); COMMIT;\nBEGIN; CREATE INDEX ON t2 (a); COMMIT;",
 		},
-		"a transaction for each index": {
-			[]string{"BEGIN; CREATE INDEX ON t1 (a); COMMIT;\nBEGIN; CREATE INDEX ON t2 (a); COMMIT;"},
-			nil,
+		"For about 15 seconds or longer, nobody can write to t1 or t2.": {
+			"CREATE INDEX ON t1 (a);\nSELECT fill_totals();\nCREATE INDEX ON t2 (a);",
+		},
+		"For about 35 seconds, nobody can read or write orders or t1, or write to t7.": {
+			"ALTER TABLE orders ADD n int;\nCREATE INDEX ON t7 (a);\nALTER TABLE t1 ADD n int;",
+		},
+		"For about 65 seconds, nobody can write to t1, t2, t6 or t7.": {
+			formatIndexes(3), "CREATE INDEX ON t6 (a);\nCREATE INDEX ON t7 (a);",
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			view := newIndexFixture(t, tt.files...).Plan(t, "migrate up orders").View
+		view := newIndexFixture(t, files...).Plan(t, "migrate up orders").View
 
-			for _, text := range []string{view.Short.FormatText(), view.FormatText()} {
-				if got := strings.Count(text, opening+"writes"); got != len(tt.want) {
-					t.Errorf("got %d sentences, want %d:\n%s", got, len(tt.want), text)
-				}
-				for _, want := range tt.want {
-					if !strings.Contains(text, opening+want) {
-						t.Errorf("want %q in\n%s", want, text)
-					}
-				}
+		for _, text := range []string{view.Short.FormatText(), view.FormatText()} {
+			if strings.Count(text, "nobody can") != 1 || !strings.Contains(text, want) {
+				t.Errorf("got\n%s\nwant only %q", text, want)
 			}
-		})
-	}
-}
-
-func TestCardOfManyIndexesGivesAdviceAndTimeOnce(t *testing.T) {
-	card := newIndexFixture(t, formatIndexes(24)).Plan(t, "migrate up orders").View.Short
-
-	for _, words := range []string{"CONCURRENTLY avoids that", "dbbot estimates"} {
-		if got := strings.Count(card.FormatText(), words); got != 1 {
-			t.Errorf("got %q %d times, want once:\n%s", words, got, card.FormatText())
 		}
 	}
-	if card.Severity != ops.Critical {
-		t.Errorf("severity = %v, want that of the worst lock", card.Severity)
-	}
 }
 
-func TestJoinedLocksKeepUntimedStatement(t *testing.T) {
-	const sql = "CREATE INDEX ON t1 (a);\nSELECT fill_totals();\nCREATE INDEX ON t2 (a);"
-	const want = "For the longest lock, from line 1, dbbot cannot say how long, " +
-		"because that includes the SELECT in line 2."
+func TestAnswerAboutManyIndexesGivesAdviceOnce(t *testing.T) {
+	s := newIndexFixture(t, formatIndexes(24), "CREATE INDEX ON t6 (a);")
+	first := Ask(t, s.Tools, Lee, "migrate plan orders").FirstAnswer()
 
-	card := newIndexFixture(t, sql).Plan(t, "migrate up orders").View.Short.FormatText()
-
-	if !strings.Contains(card, want) {
-		t.Errorf("card =\n%s\nwant %q", card, want)
+	if got := strings.Count(first.FormatText(), "CONCURRENTLY avoids that"); got != 1 {
+		t.Errorf("got the advice %d times, want once:\n%s", got, first.FormatText())
 	}
-}
-
-func TestCardHasOneLineForTablesThatAreBlockedForDifferentTimes(t *testing.T) {
-	const sql = "ALTER TABLE orders ADD n int;\nCREATE INDEX ON t7 (a);\nALTER TABLE t1 ADD n int;"
-
-	card := newIndexFixture(t, sql).Plan(t, "migrate up orders").View.Short.FormatText()
-
-	if want := "orders, t1 are blocked for reads and writes until the commit"; !strings.Contains(card, want) {
-		t.Errorf("card =\n%s\nwant %q", card, want)
+	if first.Severity != ops.Critical {
+		t.Errorf("severity = %v, want that of the worst lock", first.Severity)
 	}
 }
 
@@ -136,17 +106,5 @@ func TestPlanOmitsLocksOnlyOnTablesThatAreEmptyAndUnused(t *testing.T) {
 				t.Errorf("want the summary only for omitted locks, got\n%s", plan)
 			}
 		})
-	}
-}
-
-func TestCardOfSeveralFilesGivesEachReasonAndTheLongestLockOnce(t *testing.T) {
-	files := []string{formatIndexes(3), "CREATE INDEX ON t6 (a);\nCREATE INDEX ON t7 (a);"}
-
-	card := newIndexFixture(t, files...).Plan(t, "migrate up orders").View.Short.FormatText()
-
-	for _, words := range []string{"CONCURRENTLY avoids that", "longest lock", "lock, from line 1 of 0005_next"} {
-		if got := strings.Count(card, words); got != 1 {
-			t.Errorf("got %q %d times, want once:\n%s", words, got, card)
-		}
 	}
 }

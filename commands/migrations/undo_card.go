@@ -9,6 +9,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations/wording"
 	"github.com/dbbot/dbbot/commands/savedrows"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
@@ -82,7 +83,7 @@ func (m *migrationPreview) adaptReviewToUndo() {
 			}
 			f.SaferSQL = ""
 			f.BatchedSQL = ""
-			f.OffendingRowsSQL = showSQL(file, f.OffendingRowsSQL)
+			f.OffendingRowsSQL = wording.ShowSQL(file, f.OffendingRowsSQL)
 		}
 		findings = append(findings, f)
 	}
@@ -139,7 +140,7 @@ func (m migrationPreview) timeLocksOfReverse(step int) (warning []lint.Finding) 
 			f := lint.Finding{Rule: lint.LockHeldRule, Level: lint.Warning, Step: step, Statement: i}
 			f.Table = lock.Relation
 			f.Message = fmt.Sprintf("%s stays blocked for %s, until the commit.",
-				schema.DisplayName(f.Table), FormatApproximateDuration(blocked.InServer))
+				schema.DisplayName(f.Table), wording.FormatApproximateDuration(blocked.InServer))
 			warning = []lint.Finding{f}
 		}
 	}

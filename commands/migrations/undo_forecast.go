@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/migrations/wording"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/reverse"
@@ -106,32 +107,22 @@ func (m migrationPreview) nameBackupAsWayBack() string {
 	return "Only a backup can undo"
 }
 
-// reverseParts has the forecast and the reverse as a file, which a team can commit as a new migration.
-func (m migrationPreview) reverseParts() []answer.Part {
-	line := m.describeUndo()
-	if line == "" {
-		return nil
-	}
-	section := answer.Section{ID: "undo", Title: "Undo", Summary: answer.PlainText(line)}
-	if !m.hasProvedReverse() {
-		return []answer.Part{{Section: &section}}
-	}
-
+// formatReverse returns the proved reverse as a file, which a team can commit as a new migration.
+func (m migrationPreview) formatReverse() (_ answer.Code, details []answer.Text) {
 	var sql strings.Builder
 	savesValues := false
 	for i, r := range slices.Backward(m.Rehearsal.Reverses.Reverses) {
 		sql.WriteString("-- Reverses " + answer.ShortName(m.steps[i].Step.Migration.Name) + "\n")
-		sql.WriteString(r.Mask(maskDefinition).FormatSchemaSQL())
+		sql.WriteString(r.Mask(wording.MaskDefinition).FormatSchemaSQL())
 		savesValues = savesValues || len(r.Tables) > 0
 	}
 
 	if savesValues {
-		section.Lines = answer.NonEmptyLines("The file returns only the schema. Undo also returns the values.")
+		details = answer.NonEmptyLines("The file returns only the schema. Undo also returns the values.")
 	}
 	if strings.Contains(sql.String(), "***") {
-		section.Lines = append(section.Lines, answer.PlainText("To commit the file, replace each *** by its value."))
+		details = append(details, answer.PlainText("To commit the file, replace each *** by its value."))
 	}
 	const title = "The reverse, which does not run now"
-	code := answer.Code{Title: title, Text: strings.TrimSpace(sql.String()), IsAdvice: true}
-	return []answer.Part{{Section: &section}, {Code: &code}}
+	return answer.Code{Title: title, Text: strings.TrimSpace(sql.String()), IsAdvice: true}, details
 }

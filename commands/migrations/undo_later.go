@@ -74,13 +74,13 @@ func mayReadTables(set planner.MigrationSet, name string, tables []string) bool 
 	})
 }
 
-// laterReadersParagraph may be nil.
-func (m migrationPreview) laterReadersParagraph() *answer.Section {
+// describeLaterReaders may return nil.
+func (m migrationPreview) describeLaterReaders() answer.Text {
 	names := m.undo.laterReaders
 	if len(names) == 0 {
 		return nil
 	}
 	const format = "%v ran later, and may have read these tables. What %s made from the changed values stays."
 	them := ops.Plural(len(names), "it", "they")
-	return answer.Paragraph(ops.Warning, answer.Textf(format, answer.LiteralNames(names), them))
+	return answer.Textf(format, answer.LiteralNames(names), them)
 }

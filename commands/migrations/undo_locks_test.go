@@ -5,9 +5,11 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/migrations/proposal"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/reverse"
+	"github.com/dbbot/dbbot/ops/migrations/review"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/locking"
 	"github.com/dbbot/dbbot/ops/rows/saved"
@@ -56,13 +58,14 @@ func TestDetailsDoNotBlameStatementForLockOfUndo(t *testing.T) {
 		SavingLocks: []locking.Lock{{Relation: "public.likes", Mode: locking.Exclusive}},
 	}
 
-	var m migrationPreview
-	m.steps = apply.ParseSteps([]planner.Step{{Migration: migration}})
-	m.WorkByStep = [][]lint.StatementWork{{work}}
+	var r review.Result
+	r.TracedSteps = review.ToParsedSteps(apply.ParseSteps([]planner.Step{{Migration: migration}}))
+	r.WorkByStep = [][]lint.StatementWork{{work}}
+	lines := proposal.New(proposal.Input{Review: r}).Files[0].Lines
 
 	const want = "Before line 1, saving values for Undo: briefly blocks writes of likes; " +
 		"Line 1, UPDATE: locks the rows that it changes in likes"
-	if got := answer.JoinTexts("; ", m.blockingLines(0)...).String(); got != want {
+	if got := answer.JoinTexts("; ", lines...).String(); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }

@@ -10,10 +10,10 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations/wording"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/reverse"
-	"github.com/dbbot/dbbot/ops/migrations/review/definition"
 	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
 	"github.com/dbbot/dbbot/ops/migrations/runner"
 	"github.com/dbbot/dbbot/ops/rows/relation"
@@ -148,7 +148,7 @@ func (m migrationPreview) explainRefusedReverse() string {
 	case m.undo.refusal != nil:
 		return answer.ErrorText(m.undo.refusal)
 	case f != nil && f.Certain:
-		return "dbbot's reverse would fail: " + formatServerError(f.Message, f.Code) + "."
+		return "dbbot's reverse would fail: " + wording.FormatServerError(f.Message, f.Code) + "."
 	}
 	return ""
 }
@@ -252,23 +252,13 @@ func (s storedReverses) listReverses(steps []planner.Step) (history planner.Hist
 }
 
 func buildReversedMigration(file reverse.StoredFile, choices reverse.Choices) planner.Migration {
-	shownSQL := file.Reverse.Mask(maskDefinition).FormatSQL(choices)
+	shownSQL := file.Reverse.Mask(wording.MaskDefinition).FormatSQL(choices)
 	return planner.Migration{
 		Name:    file.Name,
 		Version: file.Version,
 		Up:      &planner.File{Path: file.Path, Sum: file.Sum},
 		Down:    planner.NewGeneratedFile(file.Name, file.Reverse.FormatSQL(choices), shownSQL),
 	}
-}
-
-func maskDefinition(sql string) string { return definition.NewMask(nil).ApplyToStatement(sql) }
-
-// showSQL hides the secrets in a part of a generated file. Others hide them themselves.
-func showSQL(file *planner.File, sql string) string {
-	if file.IsGenerated {
-		return maskDefinition(sql)
-	}
-	return sql
 }
 
 // addStoredReverses returns the folder as the approved plan has seen it, with its generated files.

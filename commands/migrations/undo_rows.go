@@ -9,6 +9,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations/wording"
 	"github.com/dbbot/dbbot/commands/savedrows"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
@@ -50,7 +51,8 @@ func (m migrationPreview) returningValuesSection() *answer.Section {
 	}
 
 	section := answer.Section{ID: "returning_values", Title: "Values"}
-	return fillSection(section, answer.TruncateLines(maxShownLosses, answer.NonEmptyLines(lines...), moreInDetails))
+	shown := answer.TruncateLines(maxShownLosses, answer.NonEmptyLines(lines...), "and %d more, in the details")
+	return fillSection(section, shown)
 }
 
 // limitToRehearsal lowers the number of updated rows to that of a rehearsal on the rows, which also meets the checks.
@@ -74,8 +76,8 @@ func (m migrationPreview) limitToRehearsal(forecast saved.Outcome) saved.Outcome
 // minStatedSearchTime is the shortest search under a lock that the card states.
 const minStatedSearchTime = 500 * time.Millisecond
 
-// searchTimeParagraph may be nil.
-func (m migrationPreview) searchTimeParagraph() *answer.Section {
+// describeSearchTime may return nil.
+func (m migrationPreview) describeSearchTime() answer.Text {
 	var total time.Duration
 	var tables []string
 	for _, table := range slices.Sorted(maps.Keys(m.undo.since.SearchTimes)) {
@@ -89,8 +91,7 @@ func (m migrationPreview) searchTimeParagraph() *answer.Section {
 	}
 
 	const format = "This blocks %s for %s, while dbbot looks for the last writes."
-	return answer.Paragraph(ops.Warning,
-		answer.Textf(format, answer.JoinNames(tables), FormatApproximateDuration(total)))
+	return answer.Textf(format, answer.JoinNames(tables), wording.FormatApproximateDuration(total))
 }
 
 // listStepsWithoutValues omits the statements that return values, which returningValuesSection describes.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations/proposal"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
@@ -176,16 +177,16 @@ func listUpMigrations(steps []apply.PreparedStep) []planner.Migration {
 	return ops.Map(up, func(s apply.PreparedStep) planner.Migration { return s.Step.Migration })
 }
 
-// repeatedFileSection warns that a plan runs undone files or interrupted commits again. It may be nil.
-func (m migrationPreview) repeatedFileSection() *answer.Section {
+// describeRepeatedFiles warns that a plan runs undone files or interrupted commits again.
+func (m migrationPreview) describeRepeatedFiles() []proposal.Note {
 	count := len(m.undone.list)
 	if count == 0 {
-		return m.repeatedCommitsSection()
+		return m.describeRepeatedCommits()
 	}
 
 	consequence := answer.Textf("This runs %s again, unchanged.", ops.Plural(count, "it", "them"))
 	section := answer.Section{ID: "undone", Title: "Undone before", Severity: ops.Warning}
-	return fillSection(section, []answer.Text{m.undone.history, consequence})
+	return proposal.ConvertSection(fillSection(section, []answer.Text{m.undone.history, consequence}))
 }
 
 // undoneSection is for the status. It is nil if no pending migration was undone.

@@ -34,7 +34,8 @@ func TestCardWarnsOfWipedDatabaseAndKeepsItsPlan(t *testing.T) {
 
 		card := planned.View.FirstAnswer()
 		text := card.FormatText()
-		warns := card.Severity == ops.Warning && strings.Contains(text, "/db restore orders")
+		warns := card.Severity == ops.Warning && strings.Contains(text, "orders has lost data") &&
+			strings.Contains(planned.View.FormatText(), "/db restore orders")
 		reassures := strings.Contains(text, "no data loss")
 		if warns != test.wantsWarning || reassures == test.wantsWarning {
 			t.Errorf("%s: got\n%s\nwant a warning: %t", name, text, test.wantsWarning)

@@ -258,7 +258,7 @@ func TestDeferredMigrationRunsAfterRelease(t *testing.T) {
 	const press = "Run after release"
 	choices := requests.CardView(card, requests.CardFacts{}).FormatText()
 	hasAdvice := strings.Contains(choices, "web may use orders.total") &&
-		strings.Contains(choices, "Run it after the release of web.")
+		strings.Contains(string(asked), "Run it after the release of web.")
 	if !hasAdvice || requests.FindButtonCall(card, press).Path != "migrate defer" {
 		t.Errorf("card offers %s, want migrate defer", choices)
 	}

@@ -14,9 +14,9 @@ import (
 
 // CardFacts is what a card shows besides the request itself.
 type CardFacts struct {
-	Approvers []string        // ids of the people who may approve; empty if dbbot does not know them
-	Rehearsal *answer.Section // the result of the change on a copy of the rows; nil if it was not tried
-	FollowUp  *answer.Section // how the database has been doing since the change; nil if it was not checked
+	Approvers []string         // ids of the people who may approve; empty if dbbot does not know them
+	Rehearsal []answer.Section // the results of the change on a copy of all rows; empty if it was not tried
+	FollowUp  *answer.Section  // how the database has been doing since the change; nil if it was not checked
 
 	BuildWarnings answer.BuildWarnings // only a pending request shows them
 	Shortage      answer.Text          // why too few people can approve, and what helps; nil if there are enough
@@ -200,7 +200,7 @@ func (s storedViews) buildOpenCard(facts CardFacts) answer.View {
 	}
 
 	card := s.newCard(ops.NoSeverity)
-	if severityOf(facts.Rehearsal) == ops.Critical {
+	if findWorstSeverity(facts.Rehearsal) == ops.Critical {
 		card = s.newCard(ops.Critical)
 	}
 	card.Lead = answer.JoinTexts(" ", describeBrokenGlass(r), describeRequest(r))
@@ -210,7 +210,8 @@ func (s storedViews) buildOpenCard(facts CardFacts) answer.View {
 			return p.Section != nil && p.Section.ID == CommitSectionID && strings.HasSuffix(r.Reason, p.Section.Subject)
 		}
 		plan.Parts = slices.DeleteFunc(plan.Parts, repeatsReason)
-		addPlan(card, plan, facts.Rehearsal)
+		card.AddParagraph(ops.NoSeverity, plan.Lead)
+		card.Parts = append(card.Parts, replaceEstimates(plan.Parts, facts.Rehearsal)...)
 	}
 	if r.State == approval.Running {
 		card.AddParagraph(ops.NoSeverity, answer.Figure("Progress:", describeProgress(r.Progress)), requestStatus(r))
@@ -249,48 +250,8 @@ func addBuildWarnings(card *answer.View, warnings answer.BuildWarnings) {
 	card.AddParagraph(ops.Warning, answer.NonEmptyLines(warnings.FormatText())...)
 }
 
-const (
-	// EstimateSectionID marks the paragraph of a plan that estimates a time. A rehearsal on rows replaces it.
-	EstimateSectionID = "estimated_time"
-	// LockAdviceSectionID marks the advice for that time. It stays if the rehearsal warns, too.
-	LockAdviceSectionID = "lock_advice"
-	// CommitSectionID marks the paragraph that quotes a commit. Its Subject is that of the commit.
-	CommitSectionID = "latest_commit"
-	// FailingStatementsSectionID marks statements of the application that will fail. They always keep their colour.
-	FailingStatementsSectionID = "failing_statements"
-)
-
-// addPlan adds the short form of a plan, and the result of its rehearsal on rows. A problem of the rehearsal comes
-// first, and replaces the plan's good news, which was only an estimate.
-func addPlan(card *answer.View, plan answer.View, rehearsal *answer.Section) {
-	if severity := severityOf(rehearsal); severity != ops.NoSeverity && severity != ops.Unknown {
-		outdatedIDs := []string{EstimateSectionID}
-		if severity != ops.Warning {
-			outdatedIDs = append(outdatedIDs, LockAdviceSectionID)
-		}
-
-		isOutdated := func(p answer.Part) bool { return p.Section != nil && slices.Contains(outdatedIDs, p.Section.ID) }
-		plan.Parts = slices.DeleteFunc(slices.Clone(plan.Parts), isOutdated)
-	}
-
-	hasProblem := severityOf(rehearsal) >= ops.Warning
-	if hasProblem {
-		card.AddSections(AsParagraph(*rehearsal))
-		isGoodNews := func(p answer.Part) bool { return severityOf(p.Section) == ops.OK && !hasButtons(p) }
-		plan.Parts = slices.DeleteFunc(slices.Clone(plan.Parts), isGoodNews)
-
-		isSameHarm := func(p answer.Part) bool { return p.Section != nil && p.Section.Subject == rehearsal.Subject }
-		if rehearsal.Subject != "" && len(ops.Filter(plan.Parts, isSameHarm)) == 1 { // it shows only the first error
-			plan.Parts = slices.DeleteFunc(plan.Parts, isSameHarm)
-		}
-	}
-
-	card.AddParagraph(ops.NoSeverity, plan.Lead)
-	card.Parts = append(card.Parts, plan.Parts...)
-	if rehearsal != nil && !hasProblem {
-		card.AddSections(AsParagraph(*rehearsal))
-	}
-}
+// CommitSectionID marks the paragraph that quotes a commit. Its Subject is that of the commit.
+const CommitSectionID = "latest_commit"
 
 // buildEndedCard shows the new state, and the next steps that people can choose from.
 func (s storedViews) buildEndedCard(facts CardFacts) answer.View {

@@ -18,7 +18,7 @@ func JudgeRequest(r approval.Request, facts CardFacts) ops.Severity {
 	}
 
 	views := parseStoredViews(r)
-	verdict := max(views.plan.Severity, views.shortPlan().Severity, severityOf(facts.Rehearsal))
+	verdict := max(views.plan.Severity, views.shortPlan().Severity, findWorstSeverity(facts.Rehearsal))
 	if len(facts.BuildWarnings) > 0 {
 		verdict = max(verdict, ops.Warning)
 	}
@@ -54,39 +54,15 @@ func findWorstSection(parts []answer.Part) (worst *answer.Section) {
 	return worst
 }
 
-// keepOneColour leaves the colour only on the worst problems, and on statements that will fail. Without a problem, the
-// first good news keeps it.
+// keepOneColour leaves the colour only on the harms. Without any, the first of the worst paragraphs keeps it.
 func keepOneColour(card *answer.View) {
 	worst := findWorstSection(card.Parts)
 	card.Parts = slices.Clone(card.Parts)
 	for i, part := range card.Parts {
-		if part.Section == nil || !part.Section.IsParagraph || part.Section.ID == FailingStatementsSectionID {
-			continue
-		}
-
-		isWorstProblem := part.Section.Severity == severityOf(worst) && severityOf(worst) > ops.OK
-		if part.Section != worst && !isWorstProblem {
-			plain := *part.Section
+		if s := part.Section; s != nil && s != worst && s.IsParagraph && s.Severity < ops.Warning {
+			plain := *s
 			plain.Severity = ops.NoSeverity
 			card.Parts[i].Section = &plain
 		}
-	}
-}
-
-// updateForecast lets a title name the result of the rehearsal on rows, instead of the estimate. rehearsal may be nil.
-func (s storedViews) updateForecast(rehearsal *answer.Section) {
-	short := s.plan.Short
-	severity := severityOf(rehearsal)
-	if short == nil || severity == ops.NoSeverity || severity == ops.Unknown {
-		return
-	}
-
-	result := []answer.Part{{Section: rehearsal}}
-	switch {
-	case rehearsal.Subject != "": // the file fails, so its other harms do not happen
-		short.SetForecast(answer.FormatForecast(result))
-	case short.Forecast == answer.FormatForecast(short.Parts): // any other forecast, such as a failure, is worse
-		isKept := func(p answer.Part) bool { return p.Section != nil && p.Section.ID != EstimateSectionID }
-		short.SetForecast(answer.FormatForecast(append(ops.Filter(short.Parts, isKept), result...)))
 	}
 }

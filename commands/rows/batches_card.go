@@ -9,6 +9,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations"
+	"github.com/dbbot/dbbot/commands/migrations/wording"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
@@ -177,7 +178,7 @@ func (b batchCard) describeRelatedRows() (lines []answer.Text) {
 func (b batchCard) describeRun() []answer.Text {
 	work := lint.EstimateRowChange(b.Tag, b.Keys, b.Rows, b.Indexes)
 	work += time.Duration(float64(work) * float64(b.RoundTrip) / float64(batch.TargetTime))
-	duration := migrations.FormatApproximateDuration(work)
+	duration := wording.FormatApproximateDuration(work)
 	var further []string
 	if b.takesBackup {
 		further = append(further, "the backup")

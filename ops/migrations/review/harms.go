@@ -136,9 +136,13 @@ func (r Result) listComparedHarms() (found harm.List) {
 	for _, key := range report.LostKeys {
 		h := newComparedHarm(harm.Catalogue, key.Object(), key.DescribeFailure())
 		h.Level = ops.Warning
+		if !key.StopsRefresh {
+			h.Finding.Plural = access.NewPlural("Upserts fail without the unique keys of", "", key.String())
+		}
 		found = append(found, h)
 		if key.AllowsDuplicates {
 			h.Kind, h.Finding.Message = harm.Other, "Duplicates of "+key.String()+" are then possible."
+			h.Finding.Plural = access.NewPlural("Duplicates are then possible in", "", key.String())
 			found = append(found, h)
 		}
 	}

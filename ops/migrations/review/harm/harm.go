@@ -1,5 +1,5 @@
 // Package harm describes what migration files would do to a database and its application. Several detectors can find
-// the same harm, so Merge keeps one of each. Package review makes the list, and has the tests.
+// the same harm, so Merge keeps one of each. Read harm.go first. Package review makes the list, and has the tests.
 package harm
 
 import (

@@ -7,6 +7,7 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrations/review/access"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/pg/script"
 	"github.com/dbbot/dbbot/ops/pg/sqltree"
@@ -120,6 +121,7 @@ func checkDropFunction(s *judgedStatement) {
 				f = Finding{Level: Note, Why: "A function with more optional arguments replaces it."}
 			}
 			f.Name = sqltree.UnqualifiedName(o.GetObjectWithArgs().GetObjname())
+			f.Plural = access.NewPlural("These functions are dropped:", "Their callers fail.", truncateName(name))
 			s.addRelevantFinding(f.withMessage("The function %s is dropped.", truncateName(name)))
 		}
 	}

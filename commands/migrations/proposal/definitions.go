@@ -1,4 +1,4 @@
-package migrations
+package proposal
 
 import (
 	"cmp"
@@ -9,8 +9,8 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrations/review"
 	"github.com/dbbot/dbbot/ops/migrations/review/definition"
-	"github.com/dbbot/dbbot/ops/migrations/review/harm"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
 )
 
@@ -26,18 +26,18 @@ const (
 	maxWholeDifferenceRunes = 1000
 )
 
-func (m migrationPreview) listChangedDefinitions() []definition.Change {
-	if m.Rehearsal.Comparison == nil {
+func listChangedDefinitions(r review.Result) []definition.Change {
+	if r.Rehearsal.Comparison == nil {
 		return nil
 	}
-	return m.Rehearsal.Comparison.Definitions
+	return r.Rehearsal.Comparison.Definitions
 }
 
 // nameChangedDefinitions returns nil if the files replace and drop none.
-func (m migrationPreview) nameChangedDefinitions() answer.Text {
+func nameChangedDefinitions(r review.Result) answer.Text {
 	var sentences []string
 	for _, action := range []definition.Action{definition.Replaced, definition.Dropped} {
-		changes := ops.Filter(m.listChangedDefinitions(), func(c definition.Change) bool { return c.Action == action })
+		changes := ops.Filter(listChangedDefinitions(r), func(c definition.Change) bool { return c.Action == action })
 		if names := ops.Map(changes, nameDefinition); len(names) > 0 {
 			sentences = append(sentences, answer.Capitalize(string(action))+": "+ops.JoinNames(names, len(names))+".")
 		}
@@ -76,15 +76,15 @@ func formatDefinitionHeading(c definition.Change) string {
 	return heading + ":"
 }
 
-func (m migrationPreview) newDifference(lines []string) answer.Code {
-	title := "Difference from " + answer.ShortName(cmp.Or(m.Target.Environment, m.Target.Database))
+func newDifference(target ops.Target, lines []string) answer.Code {
+	title := "Difference from " + answer.ShortName(cmp.Or(target.Environment, target.Database))
 	return answer.Code{Title: title, Text: strings.Join(lines, "\n"), IsAdvice: true}
 }
 
-// formatWholeDifference has no text if no definition changes.
-func (m migrationPreview) formatWholeDifference() answer.Code {
+// formatWholeDifference is empty if no definition changes.
+func formatWholeDifference(r review.Result) []string {
 	var lines []string
-	for _, c := range m.listChangedDefinitions() {
+	for _, c := range listChangedDefinitions(r) {
 		lines = append(lines, formatDefinitionHeading(c))
 		for _, line := range c.Lines {
 			lines = append(lines, formatDifferenceLine(line, maxWholeDifferenceRunes))
@@ -94,7 +94,7 @@ func (m migrationPreview) formatWholeDifference() answer.Code {
 	if omitted := len(lines) - maxWholeDifferenceLines; omitted > 0 {
 		lines = append(lines[:maxWholeDifferenceLines], "… "+ops.FormatCount(omitted, "more line")+", not shown")
 	}
-	return m.newDifference(lines)
+	return lines
 }
 
 func formatDifferenceLine(line definition.Line, maxRunes int) string {
@@ -116,11 +116,11 @@ func skipCommonBeginning(line definition.Line) definition.Line {
 	return line
 }
 
-// excerptDifference is the difference for a card. It has no text if no lines differ, except those that a warning shows.
-func (m migrationPreview) excerptDifference() answer.Code {
-	changes := ops.Filter(m.listChangedDefinitions(), func(c definition.Change) bool {
+// excerptDifference is the difference for a card. It is empty if no lines differ.
+func excerptDifference(r review.Result) []string {
+	changes := ops.Filter(listChangedDefinitions(r), func(c definition.Change) bool {
 		isNamedBySQL := c.Action == definition.Dropped && len(c.Lines) == 0
-		return !isNamedBySQL && !m.isShownByWarning(c)
+		return !isNamedBySQL
 	})
 
 	var lines, omittedNames []string
@@ -143,7 +143,7 @@ func (m migrationPreview) excerptDifference() answer.Code {
 	if omittedLines > 0 || len(omittedNames) > 0 {
 		lines = append(lines, describeOmittedLines(omittedLines, omittedNames))
 	}
-	return m.newDifference(lines)
+	return lines
 }
 
 func describeOmittedLines(count int, names []string) string {
@@ -155,16 +155,6 @@ func describeOmittedLines(count int, names []string) string {
 	default:
 		return fmt.Sprintf("… %s in the full plan, also of %s", lines, answer.JoinFewNames(names))
 	}
-}
-
-// isShownByWarning reports whether a warning on the card has the old and the new rule of a policy or view.
-func (m migrationPreview) isShownByWarning(c definition.Change) bool {
-	return slices.ContainsFunc(m.Harms.ListWarnings(), func(h harm.Harm) bool {
-		f := h.Finding
-		isSamePolicy := c.Kind == definition.Policy && f.Policy == cmp.Or(c.NewName, c.Name)
-		isSameView := c.Kind == definition.View && f.Policy == ""
-		return f.Before+f.After != "" && f.Table == c.Key && (isSamePolicy || isSameView)
-	})
 }
 
 // definitionExcerpt is a change with only some of its lines.
