@@ -23,20 +23,24 @@ func (s *Snapshot) findKeptRules(after *Snapshot, pair tablePair) (kept []lint.F
 	table := pair.after
 
 	if absent := drops[effects.Constraint]; absent != "" {
-		for _, name := range pair.listKeptConstraints() {
-			f := newKeptRuleFinding(table, "constraint", name, absent)
+		oldOIDs := ops.Map(pair.before.Constraints, func(c catalog.Constraint) int64 { return c.OID })
+		isOld := func(c catalog.Constraint) bool { return slices.Contains(oldOIDs, c.OID) }
+		for _, old := range listKept(table.Constraints, isOld, replacesConstraint) {
+			f := newKeptRuleFinding(table, "constraint", old.Name, absent)
 			f.Why = "It still refuses what it refused before."
-			f.SaferSQL = fmt.Sprintf("ALTER TABLE %s DROP CONSTRAINT %s;", table.SQLName, sqltree.QuoteIdentifier(name))
+			f.SaferSQL = "ALTER TABLE " + table.SQLName + " DROP CONSTRAINT " + sqltree.QuoteIdentifier(old.Name) + ";"
 			kept = append(kept, f)
 		}
 	}
 
 	if absent := drops[effects.Policy]; absent != "" {
 		oldPolicies := s.access.Tables[string(pair.before.Key)].Policies
-		for _, name := range listKeptPolicies(oldPolicies, after.access.Tables[string(table.Key)].Policies) {
-			f := newKeptRuleFinding(table, "policy", name, absent)
+		oldNames := ops.Map(oldPolicies, func(p schema.Policy) string { return p.Name })
+		isOld := func(p schema.Policy) bool { return slices.Contains(oldNames, p.Name) }
+		for _, old := range listKept(after.access.Tables[string(table.Key)].Policies, isOld, access.IsCoveredBy) {
+			f := newKeptRuleFinding(table, "policy", old.Name, absent)
 			f.Why = "It allows more rows than the new policy, which therefore has no effect."
-			f.SaferSQL = fmt.Sprintf("DROP POLICY %s ON %s;", sqltree.QuoteIdentifier(name), table.SQLName)
+			f.SaferSQL = fmt.Sprintf("DROP POLICY %s ON %s;", sqltree.QuoteIdentifier(old.Name), table.SQLName)
 			kept = append(kept, f)
 		}
 	}
@@ -71,19 +75,12 @@ func findEmptyDrops(migration []script.Statement, t table) map[pg.ObjectType]str
 	return drops
 }
 
-// listKeptConstraints returns the old constraints that a new one seems to replace.
-func (t tablePair) listKeptConstraints() (names []string) {
-	isOld := func(c catalog.Constraint) bool {
-		return slices.ContainsFunc(t.before.Constraints, func(old catalog.Constraint) bool { return old.OID == c.OID })
-	}
-	added := slices.DeleteFunc(slices.Clone(t.after.Constraints), isOld)
-
-	for _, old := range ops.Filter(t.after.Constraints, isOld) {
-		if slices.ContainsFunc(added, func(c catalog.Constraint) bool { return replacesConstraint(c, old) }) {
-			names = append(names, old.Name)
-		}
-	}
-	return names
+// listKept returns the old rules that stay beside a new one that seems to replace them.
+func listKept[T any](after []T, isOld func(T) bool, replaces func(added, old T) bool) []T {
+	added := slices.DeleteFunc(slices.Clone(after), isOld)
+	return ops.Filter(after, func(old T) bool {
+		return isOld(old) && slices.ContainsFunc(added, func(rule T) bool { return replaces(rule, old) })
+	})
 }
 
 // replacesConstraint is true for another rule about the same columns, and for a unique key with further columns.
@@ -97,19 +94,4 @@ func replacesConstraint(added, old catalog.Constraint) bool {
 		return hasFurtherColumns
 	}
 	return !hasFurtherColumns && removeValidity(added.Definition) != removeValidity(old.Definition)
-}
-
-// listKeptPolicies returns the old policies that make a new one useless.
-func listKeptPolicies(before, after []schema.Policy) (names []string) {
-	isOld := func(p schema.Policy) bool {
-		return slices.ContainsFunc(before, func(old schema.Policy) bool { return old.Name == p.Name })
-	}
-	added := slices.DeleteFunc(slices.Clone(after), isOld)
-
-	for _, old := range ops.Filter(after, isOld) {
-		if slices.ContainsFunc(added, func(p schema.Policy) bool { return access.IsCoveredBy(p, old) }) {
-			names = append(names, old.Name)
-		}
-	}
-	return names
 }
