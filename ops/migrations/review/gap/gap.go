@@ -135,6 +135,14 @@ func (l *List) Set(part Part, g *Gap) {
 	l.Add(part, g)
 }
 
+// SetDetail replaces the gap of this kind. It does nothing without objects.
+func (l *List) SetDetail(kind Kind, objects ...string) {
+	if len(objects) > 0 {
+		*l = ops.Filter(*l, func(g *Gap) bool { return g.Kind != kind })
+		l.Add(Detail, New(kind, objects...))
+	}
+}
+
 // Find returns the first gap of the first of these parts that has one, or nil.
 func (l List) Find(parts ...Part) *Gap {
 	for _, part := range parts {

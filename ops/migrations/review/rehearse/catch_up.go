@@ -18,15 +18,13 @@ const newBackupHint = "Take a new backup: /db backup now."
 
 // listLaterSteps returns the files that may have run since a backup. They only decide which tables get their rows in
 // a partial copy, so in doubt they are all applied files.
-func (r *rehearsalRun) listLaterSteps(
-	ctx context.Context, origin scratchdb.RowOrigin, current planner.Status,
-) []lint.ParsedStep {
+func (r rowsSite) listLaterSteps(ctx context.Context, origin scratchdb.RowOrigin) []lint.ParsedStep {
 	if origin.IsPresent {
 		return nil
 	}
 
 	var steps []planner.Step
-	for _, m := range r.listLaterMigrations(ctx, origin, current) {
+	for _, m := range r.listLaterMigrations(ctx, origin) {
 		if m.Up != nil {
 			steps = append(steps, planner.Step{Migration: m})
 		}
@@ -34,36 +32,34 @@ func (r *rehearsalRun) listLaterSteps(
 	return lint.ParseSteps(steps)
 }
 
-func (r *rehearsalRun) listLaterMigrations(
-	ctx context.Context, origin scratchdb.RowOrigin, current planner.Status,
-) (later []planner.Migration) {
-	source := history.AllTools{Tool: r.options.Tool, Table: r.real.history, ReadsNames: true}
-	present, err := source.Read(ctx, r.real.Reader)
+func (r rowsSite) listLaterMigrations(ctx context.Context, origin scratchdb.RowOrigin) (later []planner.Migration) {
+	source := history.AllTools{Tool: r.job.options.Tool, Table: r.job.real.history, ReadsNames: true}
+	present, err := source.Read(ctx, r.job.real.Reader)
 	if err != nil {
-		return current.Applied
+		return r.current.Applied
 	}
 
 	comparison := origin.CompareHistories(present)
 	configured, _ := ops.Find(present.Tables, func(t toolhistory.Table) bool { return t.IsConfigured })
 	if slices.Contains(comparison.Unread, configured.Tool) {
-		return current.Applied
+		return r.current.Applied
 	}
 
 	for _, change := range comparison.Changes {
-		later = append(later, current.ListPossiblyAdded(change, origin.At)...)
+		later = append(later, r.current.ListPossiblyAdded(change, origin.At)...)
 	}
 	return later
 }
 
 // catchUp compares the history of the copy with the real one, and runs the migrations that the copy lacks.
-func (r *rehearsalRun) catchUp(ctx context.Context, current planner.Status) error {
-	source := history.Source{Tool: r.options.Tool, Table: r.real.history, Alias: r.options.Alias}
-	earlier, err := source.Read(ctx, r.scratch.adminConn)
+func (r rowsSite) catchUp(ctx context.Context, db *scratchCopy) error {
+	source := history.Source{Tool: r.job.options.Tool, Table: r.job.real.history, Alias: r.job.options.Alias}
+	earlier, err := source.Read(ctx, db.server.adminConn)
 	if err != nil {
 		return &ops.Error{Message: "The backup's migration history is unreadable.", Hint: newBackupHint, Cause: err}
 	}
 
-	steps, err := current.StepsSinceHistory(earlier.History)
+	steps, err := r.current.StepsSinceHistory(earlier.History)
 	if err != nil {
 		reason := ops.ErrorMessage(err, "")
 		return &ops.Error{Message: "The backup has other migrations. " + reason, Hint: newBackupHint, Cause: err}
@@ -72,27 +68,21 @@ func (r *rehearsalRun) catchUp(ctx context.Context, current planner.Status) erro
 		name := ops.PrintableName(undone.Migration.Name)
 		return &ops.Error{Message: name + " was undone since the backup.", Hint: newBackupHint}
 	}
-	return r.runEarlierSteps(ctx, lint.ParseSteps(steps))
+	return runEarlierSteps(ctx, db, lint.ParseSteps(steps))
 }
 
 // runEarlierSteps runs the migrations that the real database has and the copy lacks.
-func (r *rehearsalRun) runEarlierSteps(ctx context.Context, steps []lint.ParsedStep) error {
+func runEarlierSteps(ctx context.Context, db *scratchCopy, steps []lint.ParsedStep) error {
 	if len(steps) == 0 {
 		return nil
 	}
-	if err := r.addStandIns(ctx, steps); err != nil {
+	if err := db.addStandIns(ctx, steps); err != nil {
 		return err
 	}
 
-	var trace Observation
-	runner, err := r.newFileRunner(ctx, &trace)
-	if err != nil {
-		return err
-	}
-
-	for i, step := range steps { // each of them may have rewritten all rows
-		runStep := func(ctx context.Context) error { return runner.runSteps(ctx, steps[i:i+1]) }
-		if err := r.limitSize(ctx, runStep); err != nil {
+	for _, step := range steps { // each of them may have rewritten all rows, so each has its own size limit
+		trace, err := db.runStep(ctx, step)
+		if err != nil {
 			return err
 		}
 

@@ -26,7 +26,7 @@ const snapshotTimeout = probe.Timeout + 30*time.Second
 
 // readWorkload reads the application's statements. The role of the migrations usually sees only its own ones, so the
 // role that monitors the database is asked too.
-func (r *rehearsalRun) readWorkload(ctx context.Context) compare.Workload {
+func (r *rehearsal) readWorkload(ctx context.Context) compare.Workload {
 	relations := lint.MentionedRelations(r.steps)
 	own := compare.ReadWorkload(ctx, r.real, r.real.history, relations...)
 	if own.HiddenCount == 0 || r.options.MonitorURL == "" || r.options.MonitorURL == r.options.URL {
@@ -49,7 +49,7 @@ func (r *rehearsalRun) readWorkload(ctx context.Context) compare.Workload {
 
 // hashApplication returns a checksum of what the comparison depends on besides the schema: the privileges, and the
 // statements that may use the relations or functions of the files.
-func (r *rehearsalRun) hashApplication() string {
+func (r *rehearsal) hashApplication() string {
 	names := lint.MentionedNames(r.steps)
 	for _, function := range probe.ListChangedFunctions(listStatements(r.steps)) {
 		names = append(names, schema.RelationName{Name: function})
@@ -72,23 +72,29 @@ func (r *rehearsalRun) hashApplication() string {
 
 // beginComparison examines the scratch database before the files run. The caller calls finish after they have all
 // succeeded. The comparison is optional, so its errors only go to the trace and the log.
-func (r *rehearsalRun) beginComparison(ctx context.Context, scratch *scratchDatabase) (finish func()) {
+func (t *trial) beginComparison(ctx context.Context) (finish func()) {
+	real := t.db.job.real
+	judgedSteps := slices.DeleteFunc(slices.Clone(t.steps), isWaiting)
 	application := compare.Application{
 		Options: probe.Options{
-			OwnerRole: r.real.role, SearchPath: r.real.currentSchemas, ExemptRoles: r.real.exemptRoles,
-			ProviderSchemas: r.real.providerSchemas,
-			HasRealRows:     r.trace.Copy.HasRows(),
+			OwnerRole:       real.role,
+			SearchPath:      real.currentSchemas,
+			ExemptRoles:     real.exemptRoles,
+			ProviderSchemas: real.providerSchemas,
+			HasRealRows:     t.Copy.HasRows(),
 		},
-		NamedTables: lint.MentionedRelations(r.judgedSteps()), Migration: listStatements(r.judgedSteps()), Copy: r,
+		NamedTables: lint.MentionedRelations(judgedSteps),
+		Migration:   listStatements(judgedSteps),
+		Copy:        t.db,
 
-		IsGenerated: slices.ContainsFunc(r.steps, func(s lint.ParsedStep) bool { return s.Step.File().IsGenerated }),
+		IsGenerated: slices.ContainsFunc(t.steps, func(s lint.ParsedStep) bool { return s.Step.File().IsGenerated }),
 	}
-	if !r.isOnCopiedRows { // the rehearsal without rows has checked the statements
-		application.Workload = r.workload
+	if !t.db.source.hasRealRows() { // the rehearsal without rows has checked the statements
+		application.Workload = t.db.job.workload
 	}
 
 	var before *compare.Snapshot
-	err := r.examine(ctx, scratch, func(ctx context.Context, conn *pgx.Conn) (err error) {
+	err := t.db.examine(ctx, func(ctx context.Context, conn *pgx.Conn) (err error) {
 		before, err = compare.TakeSnapshot(ctx, conn, application)
 		return err
 	})
@@ -96,32 +102,32 @@ func (r *rehearsalRun) beginComparison(ctx context.Context, scratch *scratchData
 	return func() {
 		var report compare.Report
 		if err == nil {
-			err = r.examine(ctx, scratch, func(ctx context.Context, conn *pgx.Conn) (err error) {
+			err = t.db.examine(ctx, func(ctx context.Context, conn *pgx.Conn) (err error) {
 				report, err = before.CompareWithPresent(ctx, conn)
 				return err
 			})
 		}
 		if limit, isReached := errors.AsType[*gap.Gap](context.Cause(ctx)); isReached {
-			r.trace.Gaps.Set(gap.Comparison, limit)
+			t.Gaps.Set(gap.Comparison, limit)
 			return
 		}
 		if errors.Is(err, context.DeadlineExceeded) {
-			r.trace.Gaps.Set(gap.Comparison, gap.New(gap.SlowComparison))
+			t.Gaps.Set(gap.Comparison, gap.New(gap.SlowComparison))
 			return
 		}
 		if err != nil {
-			r.rehearser.log.Warn("rehearsal: no comparison", "database", r.options.Alias, "cause", ops.Redact(errorWithCause(err)))
-			r.trace.Gaps.Set(gap.Comparison, gap.New(gap.UncomparedSchemas))
+			t.db.job.warn("rehearsal: no comparison", errorWithCause(err))
+			t.Gaps.Set(gap.Comparison, gap.New(gap.UncomparedSchemas))
 			return
 		}
 
-		report.UntriedRoles = slices.Compact(slices.Sorted(slices.Values(append(report.UntriedRoles, r.missing.roles...))))
-		if len(r.missing.roles) > 0 { // the catalogues lack their privileges and policies
+		report.UntriedRoles = ops.SortedUnique(append(report.UntriedRoles, t.db.missing.roles...))
+		if len(t.db.missing.roles) > 0 { // the catalogues lack their privileges and policies
 			report.Before, report.After = schema.Facts{}, schema.Facts{}
 		}
-		r.removeStandIns(&report)
-		report.UnnamedDrops = listUnnamedDrops(r.trace.Schema.Changes, r.judgedSteps())
-		r.trace.Comparison = &report
+		t.db.removeStandIns(&report)
+		report.UnnamedDrops = listUnnamedDrops(t.Schema.Changes, judgedSteps)
+		t.Comparison = &report
 	}
 }
 
@@ -137,39 +143,39 @@ func listStatements(steps []lint.ParsedStep) (statements []script.Statement) {
 }
 
 // Isolate is for the comparison.
-func (r *rehearsalRun) Isolate(ctx context.Context) error {
-	return dropExternalObjects(ctx, r.helperConn, &r.missing)
+func (s *scratchCopy) Isolate(ctx context.Context) error {
+	return dropExternalObjects(ctx, s.helperConn, &s.missing)
 }
 
 // FindMissingName is for the comparison.
-func (r *rehearsalRun) FindMissingName(code, message string) string {
+func (s *scratchCopy) FindMissingName(code, message string) string {
 	if !slices.Contains(undefinedErrorCodes, code) {
 		return ""
 	}
 
 	failure := Failure{Code: code, Message: message}
-	name, _ := ops.Find(r.missing.names, failure.mentions)
+	name, _ := ops.Find(s.missing.names, failure.mentions)
 	return name
 }
 
 // ListGaps is for the comparison.
-func (r *rehearsalRun) ListGaps() []probe.Gap { return r.missing.gaps }
+func (s *scratchCopy) ListGaps() []probe.Gap { return s.missing.gaps }
 
-func (r *rehearsalRun) examine(ctx context.Context, scratch *scratchDatabase, read func(context.Context, *pgx.Conn) error) (err error) {
+func (s *scratchCopy) examine(ctx context.Context, read func(context.Context, *pgx.Conn) error) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, snapshotTimeout)
 	defer cancel()
 
-	if r.helperConn == nil {
-		r.helperConn, err = r.openHelperSession(ctx, scratch)
+	if s.helperConn == nil {
+		err = s.openHelperSession(ctx)
 		if err == nil {
-			err = connect.ExecScript(ctx, r.helperConn, r.settingsSQL())
+			err = connect.ExecScript(ctx, s.helperConn, s.settingsSQL())
 		}
 	}
 	if err != nil {
 		return err
 	}
 
-	if err := read(ctx, r.helperConn); err != nil {
+	if err := read(ctx, s.helperConn); err != nil {
 		return errors.Join(err, ctx.Err())
 	}
 	return nil

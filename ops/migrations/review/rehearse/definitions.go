@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 )
 
@@ -13,24 +12,22 @@ var definitionKinds = []string{"function", "procedure", "policy", "view", "mater
 
 // addDefinitionsWithoutRows completes a rehearsal that has met the rows of rehearsal_url. Dynamic SQL can put values
 // into definitions, so the files run again on the real schema alone. That is optional.
-func (r *rehearsalRun) addDefinitionsWithoutRows(ctx context.Context) {
+func (r *rehearsal) addDefinitionsWithoutRows(ctx context.Context, result *record) {
 	isReplacement := func(c Change) bool { return c.Action != Added && slices.Contains(definitionKinds, c.Kind) }
-	if !r.trace.Copy.HasRows() || r.trace.Comparison == nil ||
-		!slices.ContainsFunc(r.trace.Schema.Changes, isReplacement) {
+	if !result.Copy.HasRows() || result.Comparison == nil ||
+		!slices.ContainsFunc(result.Schema.Changes, isReplacement) {
 		return
 	}
 
-	attempt := r.newAttempt(r.steps)
-	attempt.options.OmitsScratchRows = true
-	attempt.options.PreparesReverses = false
-	if err := attempt.useScratchDatabase(ctx, attempt.runFiles); err != nil {
-		r.rehearser.log.Warn("rehearsal: definitions not compared",
-			"database", r.options.Alias, "cause", ops.Redact(errorWithCause(err)))
+	const preparesReverses = false
+	attempt, err := tryFiles(ctx, schemaSite{job: r}, r.steps, preparesReverses)
+	if err != nil {
+		r.warn("rehearsal: definitions not compared", errorWithCause(err))
 	}
 
-	if attempt.trace.Comparison == nil {
-		r.trace.Gaps.Add(gap.Detail, gap.New(gap.UncomparedDefinitions))
+	if attempt.Comparison == nil {
+		result.Gaps.Add(gap.Detail, gap.New(gap.UncomparedDefinitions))
 		return
 	}
-	r.trace.Comparison.Definitions = attempt.trace.Comparison.Definitions
+	result.Comparison.Definitions = attempt.Comparison.Definitions
 }

@@ -43,15 +43,16 @@ type failureConditions struct {
 	hasRealRights      bool // the files ran as the real role, and all objects have their owners and privileges
 }
 
-func (r *rehearsalRun) collectConditions(t *record) failureConditions {
+func (t *trial) collectConditions() failureConditions {
+	db := t.db
 	return failureConditions{
-		sameVersion:        r.scratchServer.version/10000 == r.real.version/10000,
+		sameVersion:        db.server.version/10000 == db.job.real.version/10000,
 		hasRows:            t.Copy.HasRows(),
-		sameSchema:         r.hasSameSchema,
-		missing:            r.missing,
-		hasRealRights:      t.Copy.HadRealRights && !r.mayLackPowerFor(t.Failure),
-		isAtOwnMemoryLimit: r.isAtOwnMemoryLimit(t.Failure),
-		mayFireTrigger:     mayFireTrigger(r.steps, r.tablesWithTriggers),
+		sameSchema:         db.missing.hasSameSchema,
+		missing:            db.missing,
+		hasRealRights:      t.Copy.HadRealRights && !t.mayLackPower(),
+		isAtOwnMemoryLimit: db.isAtOwnMemoryLimit(t.Failure),
+		mayFireTrigger:     mayFireTrigger(t.steps, db.missing.tablesWithTriggers),
 		earlierFileRefused: slices.ContainsFunc(t.Steps[:t.Failure.Step], Step.WasSkipped),
 	}
 }

@@ -27,9 +27,7 @@ type fileRunner struct {
 	missingExtensions []string // of the real database that could not be created here
 	settings          []string // statements that repeat the connection's settings, which a proxy may have dropped
 	maxTempBytes      int64
-	isOnRealServer    bool
-
-	isOnTemporaryServer bool
+	place             Place
 
 	replacedExtensions []standin.Extension // of the real database
 	hasChangedStandIns bool
@@ -45,19 +43,17 @@ type fileRunner struct {
 	overhead     atomic.Int64 // nanoseconds that a real run would not need
 }
 
-func (r *rehearsalRun) newFileRunner(ctx context.Context, trace *Observation) (*fileRunner, error) {
-	tracer, err := newLockTracer(ctx, r.conn, r.trace.Copy.HasRows())
+func (s *scratchCopy) newFileRunner(ctx context.Context, trace *Observation) (*fileRunner, error) {
+	tracer, err := newLockTracer(ctx, s.conn, s.describe().HasRows())
 	return &fileRunner{
-		lockTracer:        tracer,
-		trace:             trace,
-		missingExtensions: r.missing.extensions,
-		settings:          r.listSettingStatements(),
-		maxTempBytes:      r.chooseMaxTempBytes(),
-		isOnRealServer:    r.scratchServer.isRealServer,
-
-		isOnTemporaryServer: r.scratchServer.isTemporary,
-		replacedExtensions:  r.real.replacedExtensions,
-		createdAt:           time.Now(),
+		lockTracer:         tracer,
+		trace:              trace,
+		missingExtensions:  s.missing.extensions,
+		settings:           s.listSettingStatements(),
+		maxTempBytes:       s.chooseMaxTempBytes(),
+		place:              s.server.place,
+		replacedExtensions: s.job.real.replacedExtensions,
+		createdAt:          time.Now(),
 	}, err
 }
 
@@ -103,10 +99,10 @@ func (f *fileRunner) runSteps(ctx context.Context, steps []lint.ParsedStep) erro
 		if err == nil {
 			continue
 		}
-		if limitErr := checkTempFileLimit(err, f.maxTempBytes, f.isOnRealServer); limitErr != nil {
+		if limitErr := checkTempFileLimit(err, f.maxTempBytes, f.place); limitErr != nil {
 			return limitErr
 		}
-		if f.isOnTemporaryServer && pgerrcode.IsInsufficientResources(connect.SQLState(err)) {
+		if f.place == TemporaryServer && pgerrcode.IsInsufficientResources(connect.SQLState(err)) {
 			return gap.New(gap.SmallServer)
 		}
 		if wasInterrupted(ctx, f.conn, err) {

@@ -44,21 +44,21 @@ const namesSQL = `SELECT rolname::text FROM pg_roles UNION SELECT nspname FROM p
 const rolesWithPrivilegesSQL = `SELECT rolname::text FROM pg_roles WHERE rolname <> current_user AND NOT rolsuper AND NOT rolbypassrls
 	AND oid IN (SELECT refobjid FROM pg_shdepend WHERE deptype IN ('a', 'r') AND dbid = (SELECT oid FROM pg_database WHERE datname = current_database()))`
 
-// findMissingNames records the names, roles and objects that the real database has and the copy lacks.
-func (r *rehearsalRun) findMissingNames(
-	ctx context.Context, copied snapshot.Schema, copiedNames, copiedRoles []string,
+// findNames records the names, roles and objects that the real database has and the copy lacks.
+func (m *missingObjects) findNames(
+	ctx context.Context, real *realDatabase, copied snapshot.Schema, copiedNames, copiedRoles []string,
 ) error {
 	var names, roles []string
 	var batch pgx.Batch
 	queueStrings(&batch, &names, namesSQL)
 	queueStrings(&batch, &roles, rolesWithPrivilegesSQL)
-	r.queueGaps(&batch, copied)
-	err := r.real.SendBatch(ctx, &batch).Close()
+	m.queueGaps(&batch, real, copied)
+	err := real.SendBatch(ctx, &batch).Close()
 
 	removeQuotes := func(name string) string { return strings.Trim(name, `"`) }
-	r.missing.names = ops.Map(subtractNames(names, copiedNames), removeQuotes)
-	r.missing.names = append(r.missing.names, standin.ListOmittedObjects()...)
-	r.missing.roles = subtractNames(roles, copiedRoles)
+	m.names = ops.Map(subtractNames(names, copiedNames), removeQuotes)
+	m.names = append(m.names, standin.ListOmittedObjects()...)
+	m.roles = subtractNames(roles, copiedRoles)
 	return err
 }
 
@@ -146,44 +146,46 @@ const filledTablesSQL = `SELECT relname::text FROM pg_class WHERE relname = ANY 
 	GROUP BY 1 HAVING bool_and(relkind = 'p' OR pg_relation_size(oid) > 0) ORDER BY 1`
 
 // findNeededTables records the tables whose rows a failed statement missed in an empty copy.
-func (r *rehearsalRun) findNeededTables(ctx context.Context) {
-	trace := r.trace
-	if trace.Failure == nil || trace.Copy.HasRows() || len(trace.Failure.neededTables) == 0 {
+func (t *trial) findNeededTables(ctx context.Context) {
+	if t.Copy.HasRows() || len(t.Failure.neededTables) == 0 {
 		return
 	}
 
-	names := ops.Filter(trace.Failure.neededTables, func(name string) bool { return !createsTable(r.steps, name) })
-	_ = r.real.QueryRow(ctx, "SELECT ARRAY("+filledTablesSQL+")", names).Scan(&r.missing.neededTables) // without them, the failure counts
+	names := ops.Filter(t.Failure.neededTables, func(name string) bool { return !createsTable(t.steps, name) })
+	row := t.db.job.real.QueryRow(ctx, "SELECT ARRAY("+filledTablesSQL+")", names)
+	_ = row.Scan(&t.db.missing.neededTables) // without them, the failure counts
 }
 
 // unknownSetting matches the message of a temporary server, which is always in English.
 var unknownSetting = lazyregexp.New(`^unrecognized configuration parameter "([\w.$]+)"$`)
 
 // findMissingSetting records a setting that a failed statement needed, if the real server or role has it.
-func (r *rehearsalRun) findMissingSetting(ctx context.Context) {
-	if r.trace.Failure == nil || r.trace.Failure.serverError == nil || !r.scratchServer.isTemporary {
+func (t *trial) findMissingSetting(ctx context.Context) {
+	if t.Failure.serverError == nil || t.Copy.Place != TemporaryServer {
 		return
 	}
-	found := unknownSetting.FindStringSubmatch(r.trace.Failure.serverError.Message)
+	found := unknownSetting.FindStringSubmatch(t.Failure.serverError.Message)
 	if found == nil {
 		return
 	}
 
 	var exists bool
-	err := r.real.QueryRow(ctx, "SELECT /* dbbot */ current_setting($1, true) IS NOT NULL", found[1]).Scan(&exists)
+	const existsSQL = "SELECT /* dbbot */ current_setting($1, true) IS NOT NULL"
+	err := t.db.job.real.QueryRow(ctx, existsSQL, found[1]).Scan(&exists)
 	if exists || err != nil {
-		r.missing.names = append(r.missing.names, found[1])
+		t.db.missing.names = append(t.db.missing.names, found[1])
 	}
 }
 
 // privilegeCheckRoutines are the functions of PostgreSQL that refuse something only by privileges and policies.
 var privilegeCheckRoutines = []string{"aclcheck_error", "aclcheck_error_col", "ExecWithCheckOptions"}
 
-// mayLackPowerFor reports whether a temporary server may have refused a statement only because no role there may create
+// mayLackPower reports whether a temporary server may have refused a statement only because no role there may create
 // roles, and no provider grants more.
-func (r *rehearsalRun) mayLackPowerFor(f *Failure) bool {
+func (t *trial) mayLackPower() bool {
+	f := t.Failure
 	isOfPrivileges := f.serverError != nil && slices.Contains(privilegeCheckRoutines, f.serverError.Routine)
-	return r.scratchServer.isTemporary && r.real.hasOtherPowers && !isOfPrivileges
+	return t.Copy.Place == TemporaryServer && t.db.job.real.hasOtherPowers && !isOfPrivileges
 }
 
 func createsTable(steps []lint.ParsedStep, name string) bool {

@@ -119,15 +119,16 @@ func TestDropOfLockedScratchDatabaseIsRetried(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	creator, other := connectUnprepared(t, url), connectUnprepared(t, url)
-	scratch := &scratchDatabase{adminConn: creator, name: scratchPrefix + newID()}
+	scratch := &scratchServer{adminConn: creator, database: scratchPrefix + newID()}
 	for conn, sql := range map[*pgx.Conn]string{
-		creator: "SET lock_timeout = '10ms'", other: "CREATE DATABASE " + scratch.name,
+		creator: "SET lock_timeout = '10ms'",
+		other:   "CREATE DATABASE " + scratch.database,
 	} {
 		if _, err := conn.Exec(t.Context(), sql); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if _, err := other.Exec(t.Context(), "BEGIN; COMMENT ON DATABASE "+scratch.name+" IS 'held'"); err != nil {
+	if _, err := other.Exec(t.Context(), "BEGIN; COMMENT ON DATABASE "+scratch.database+" IS 'held'"); err != nil {
 		t.Fatal(err)
 	}
 	removed := make(chan error, 1)

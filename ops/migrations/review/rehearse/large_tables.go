@@ -38,32 +38,17 @@ func buildLargeTablesKey(o Options, steps []lint.ParsedStep) string {
 
 // rememberLargeTables stores the size of the tables whose rows a rehearsal lacked, or 0 if they would add nothing.
 func (r *Rehearser) rememberLargeTables(o Options, steps []lint.ParsedStep, t record) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-
-	if r.largeTableBytesByKey == nil || len(r.largeTableBytesByKey) >= maxRememberedRehearsals {
-		r.largeTableBytesByKey = map[string]int64{}
-	}
-
 	hasFailed := t.Failure != nil && !t.Failure.DependsOnRows
 	if hasFailed || t.Gaps.HasKind(gap.LongLocks) || t.Copy.Place != TemporaryServer {
 		t.largeTableBytes = 0
 	}
-	r.largeTableBytesByKey[buildLargeTablesKey(o, steps)] = t.largeTableBytes
-}
-
-func (r *Rehearser) findLargeTableBytes(o Options, steps []lint.ParsedStep) (bytes int64, isKnown bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-
-	bytes, isKnown = r.largeTableBytesByKey[buildLargeTablesKey(o, steps)]
-	return bytes, isKnown
+	r.largeTableBytes.store(buildLargeTablesKey(o, steps), t.largeTableBytes)
 }
 
 // NeedsBackup reports whether merged steps use tables whose rows only RehearseOnRows can try. It first rehearses them
 // if this process has not done that.
 func (r *Rehearser) NeedsBackup(ctx context.Context, o Options, steps []lint.ParsedStep) (bool, error) {
-	if bytes, isKnown := r.findLargeTableBytes(o, steps); isKnown {
+	if bytes, isKnown := r.largeTableBytes.find(buildLargeTablesKey(o, steps)); isKnown {
 		return bytes > 0, nil
 	}
 
@@ -74,41 +59,45 @@ func (r *Rehearser) NeedsBackup(ctx context.Context, o Options, steps []lint.Par
 	defer live.Close()
 
 	r.Rehearse(ctx, o, live, steps)
-	bytes, _ := r.findLargeTableBytes(o, steps)
+	bytes, _ := r.largeTableBytes.find(buildLargeTablesKey(o, steps))
 	return bytes > 0, nil
 }
 
-// rehearseOnBackup begins again if a shorter rehearsal needs the temporary server.
-func (r *rehearsalRun) rehearseOnBackup(ctx context.Context, current planner.Status) error {
-	need, err := r.readNeedOnce(ctx)
+// backupSite restores the latest backup on a temporary server.
+type backupSite struct {
+	job     *rehearsal
+	current planner.Status
+}
+
+// use begins again if a shorter rehearsal needs the temporary server.
+func (b backupSite) use(ctx context.Context, work copyUser) error {
+	o := b.job.options
+	need, err := b.job.readNeedOnce(ctx)
 	if err == nil {
-		need.ReservedBytes, err = r.options.Backups.AwaitBackup(ctx, r.options.Alias)
+		need.ReservedBytes, err = o.Backups.AwaitBackup(ctx, o.Alias)
 	}
 	if err != nil {
-		return r.recordRefusal(err)
+		return err
 	}
 
-	tableBytes, _ := r.rehearser.findLargeTableBytes(r.options, r.steps)
+	tableBytes, _ := b.job.rehearser.largeTableBytes.find(buildLargeTablesKey(o, b.job.steps))
 	need.Bytes, need.IsInBackground = largeCopyGrowth*tableBytes, true
 	need.AcceptsOtherLocale = true // backups never go to the live server
 	need.Settings = map[string]string{}
-	maps.Copy(need.Settings, r.real.need.Settings)
+	maps.Copy(need.Settings, b.job.real.need.Settings)
 	need.Settings["temp_file_limit"] = strconv.Itoa(maxCopiedTableBytes >> 10)
 
-	return r.useChosenServer(ctx, need, func(ctx context.Context, choice scratchserver.Choice) error {
+	return b.job.useChosenServer(ctx, need, func(ctx context.Context, choice scratchserver.Choice) error {
 		if choice.Kind != scratchserver.Temporary {
-			return r.recordRefusal(explainMissingServer(choice))
+			return explainMissingServer(choice)
 		}
 
-		attempt := r.newAttempt(r.steps)
-		attempt.isOnCopiedRows, attempt.isOnTemporaryServer = true, true
-		defer func() { r.trace = attempt.trace }()
-
-		copyTables := func(selectTables tableSelector) (scratchdb.Copy, error) {
-			return r.options.Backups.CopyTablesToTemporaryServer(ctx, r.options.Alias, choice.URL, selectTables)
+		restored := rowsSite{job: b.job, current: b.current, place: TemporaryServer}
+		restored.maxBytes = min(maxCopiedTableBytes, choice.FreeBytes/largeCopyGrowth)
+		restored.copyTables = func(ctx context.Context, selectTables tableSelector) (scratchdb.Copy, error) {
+			return o.Backups.CopyTablesToTemporaryServer(ctx, o.Alias, choice.URL, selectTables)
 		}
-		maxBytes := min(maxCopiedTableBytes, choice.FreeBytes/largeCopyGrowth)
-		return attempt.copyRowsAndRun(ctx, current, copyTables, maxBytes)
+		return restored.use(ctx, work)
 	})
 }
 

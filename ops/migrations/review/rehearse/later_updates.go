@@ -10,7 +10,6 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/review/compare"
-	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrations/review/probe"
@@ -36,25 +35,24 @@ func (o *Observation) listTablesWithNewChecks() []string {
 	return o.Comparison.TablesWithNewChecks
 }
 
-// tryLaterUpdates updates the rows of an attempt whose files have succeeded, and undoes that.
-func (r *rehearsalRun) tryLaterUpdates(ctx context.Context, attempt *rehearsalRun) (findings []lint.Finding) {
-	keys := r.trace.listTablesWithNewChecks()
-	hasPassed := attempt.trace.allStepsPassed() && !attempt.trace.Gaps.HasKind(gap.LongLocks)
-	if len(keys) == 0 || !hasPassed || dropExternalObjects(ctx, attempt.conn, &missingObjects{}) != nil {
-		return nil
+// tryLaterUpdates updates the rows after the files have succeeded, and undoes that.
+func (r *rowTrial) tryLaterUpdates(ctx context.Context) {
+	keys := r.onSchema.listTablesWithNewChecks()
+	if len(keys) == 0 || dropExternalObjects(ctx, r.db.conn, &missingObjects{}) != nil {
+		return
 	}
 
-	var untried []string
 	for _, key := range keys {
 		schemaName, name := schema.SplitKey(key)
 		settings := connect.TransactionSettingsSQL(map[string]string{
-			"dbbot.table": sqltree.TableSQL(schemaName, name),
-			"search_path": r.real.currentSchemas, "statement_timeout": updateTimeout,
+			"dbbot.table":       sqltree.TableSQL(schemaName, name),
+			"search_path":       r.db.job.real.currentSchemas,
+			"statement_timeout": updateTimeout,
 		})
-		err := connect.ExecScript(ctx, attempt.conn, "ROLLBACK", "BEGIN", settings, updateEveryRowSQL, "ROLLBACK")
+		err := connect.ExecScript(ctx, r.db.conn, "ROLLBACK", "BEGIN", settings, updateEveryRowSQL, "ROLLBACK")
 		exceedsTempFiles := connect.SQLState(err) == pgerrcode.ConfigurationLimitExceeded
-		if exceedsTempFiles || err != nil && wasInterrupted(ctx, attempt.conn, err) {
-			untried = append(untried, schema.DisplayName(key))
+		if exceedsTempFiles || (err != nil && wasInterrupted(ctx, r.db.conn, err)) {
+			r.untriedUpdates = append(r.untriedUpdates, schema.DisplayName(key))
 			continue
 		}
 
@@ -63,23 +61,21 @@ func (r *rehearsalRun) tryLaterUpdates(ctx context.Context, attempt *rehearsalRu
 			if pgerrcode.IsDataException(serverError.Code) {
 				message = "in " + ops.PrintableName(probe.FindFunctionName(serverError.Where)) + ", " + message
 			}
-			findings = append(findings, lint.Finding{
+			r.failedUpdates = append(r.failedUpdates, lint.Finding{
 				Rule: lint.BrokenCodeRule, Level: lint.Warning, Table: key, Why: "dbbot tried it on a copy of the rows.",
 				Message: fmt.Sprintf("Updates of some existing rows in %s will fail: %s.", compare.TableKey(key), message),
 			})
 		}
 	}
-	attempt.trace.addDetail(gap.UntriedUpdates, untried...)
-	return findings
 }
 
 // isCausedByFiles is true for a value that a constraint or a function of the files refuses. Other errors may come from
 // tables that the copy lacks, or from a caller who has not signed in.
-func (r *rehearsalRun) isCausedByFiles(e *pgconn.PgError, table string) bool {
+func (r *rowTrial) isCausedByFiles(e *pgconn.PgError, table string) bool {
 	function := probe.FindFunctionName(e.Where)
 	switch e.Code {
 	case pgerrcode.CheckViolation:
-		return e.TableName == table && containsName(fmt.Sprint(r.trace.Schema.Changes), e.ConstraintName)
+		return e.TableName == table && containsName(fmt.Sprint(r.onSchema.Schema.Changes), e.ConstraintName)
 	case pgerrcode.DivisionByZero, pgerrcode.NullValueNotAllowedDataException:
 		return false
 	}

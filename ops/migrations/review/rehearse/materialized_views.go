@@ -38,51 +38,51 @@ const refreshViewsSQL = `DO $$
 	END $$`
 
 // fillNeededViews expects that nothing can act outside the scratch database.
-func (r *rehearsalRun) fillNeededViews(ctx context.Context) error {
-	if r.hasNoViewsToFill {
+func (s *scratchCopy) fillNeededViews(ctx context.Context) error {
+	if s.hasNoViewsToFill {
 		return nil
 	}
 
-	names, err := readStrings(ctx, r.conn, unfilledViewsSQL)
+	names, err := readStrings(ctx, s.conn, unfilledViewsSQL)
 	if err != nil || len(names) == 0 {
 		return err
 	}
 
-	if r.smallTables == nil { // otherwise the rehearsal on the schema has found them
-		if err := r.findUnreadViews(ctx, names); err != nil {
+	if s.smallTables == nil { // otherwise the rehearsal on the schema has found them
+		if err := s.job.findUnreadViews(ctx, s.conn, names); err != nil {
 			return err
 		}
 	}
-	names = subtractNames(names, slices.Clone(r.trace.unreadViews))
+	names = subtractNames(names, slices.Clone(s.job.unreadViews))
 	if len(names) == 0 {
 		return nil
 	}
 
-	return r.limitSize(ctx, func(ctx context.Context) error {
+	return s.limitSize(ctx, func(ctx context.Context) error {
 		var batch pgx.Batch
 		batch.Queue("SELECT pg_catalog.set_config('dbbot.views', $1::text[]::text, true)", names)
-		batch.Queue(r.limitTempFilesSQL())
+		batch.Queue(s.limitTempFilesSQL())
 		batch.Queue(refreshViewsSQL)
 
-		err := r.conn.SendBatch(ctx, &batch).Close()
-		if limitErr := checkTempFileLimit(err, r.chooseMaxTempBytes(), r.scratchServer.isRealServer); limitErr != nil {
+		err := s.conn.SendBatch(ctx, &batch).Close()
+		if limitErr := checkTempFileLimit(err, s.chooseMaxTempBytes(), s.server.place); limitErr != nil {
 			return limitErr
 		}
 		return err
 	})
 }
 
-func (r *rehearsalRun) findUnreadViews(ctx context.Context, names []string) error {
+func (r *rehearsal) findUnreadViews(ctx context.Context, conn *pgx.Conn, names []string) error {
 	var database catalog.Database
 	var batch pgx.Batch
 	batch.Queue(connect.CatalogSettingsSQL)
 	batch.Queue(catalog.CopySQL()).QueryRow(connect.ScanInto(&database))
-	if err := r.conn.SendBatch(ctx, &batch).Close(); err != nil {
+	if err := conn.SendBatch(ctx, &batch).Close(); err != nil {
 		return err
 	}
 
 	catalogue := probe.NewCatalogue(&database, probe.Options{ProviderSchemas: r.real.providerSchemas})
 	catalogue.LimitToAffected(listStatements(r.steps))
-	r.trace.unreadViews = ops.Filter(names, catalogue.IsUnread)
+	r.unreadViews = ops.Filter(names, catalogue.IsUnread)
 	return nil
 }

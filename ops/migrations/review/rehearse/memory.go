@@ -12,11 +12,11 @@ import (
 
 // chooseMaintenanceBytes returns the maintenance_work_mem for the files, because some indexes fail with too little.
 // A separate server keeps its own, because dbbot does not know how much memory it has.
-func (r *rehearsalRun) chooseMaintenanceBytes() (bytes int64, isCopied bool) {
-	if r.scratchServer.isTemporary {
-		return min(r.real.maintenanceBytes, scratchserver.MaxMaintenanceBytes), true
+func (s *scratchCopy) chooseMaintenanceBytes() (bytes int64, isCopied bool) {
+	if s.server.place == TemporaryServer {
+		return min(s.job.real.maintenanceBytes, scratchserver.MaxMaintenanceBytes), true
 	}
-	return r.real.maintenanceBytes, r.scratchServer.isRealServer
+	return s.job.real.maintenanceBytes, s.server.place == LiveServer
 }
 
 // memoryShortage matches the error of pgvector's ivfflat, which is always in English.
@@ -37,9 +37,9 @@ func findRequiredBytes(e *pgconn.PgError) (bytes int64, isShortage bool) {
 }
 
 // isAtOwnMemoryLimit reports whether a statement has lacked memory that the real database would give it.
-func (r *rehearsalRun) isAtOwnMemoryLimit(f *Failure) bool {
+func (s *scratchCopy) isAtOwnMemoryLimit(f *Failure) bool {
 	required, isShortage := findRequiredBytes(f.serverError)
-	given, isCopied := r.chooseMaintenanceBytes()
-	hadRealSetting := isCopied && given == r.real.maintenanceBytes
-	return isShortage && !hadRealSetting && required <= r.real.maintenanceBytes
+	given, isCopied := s.chooseMaintenanceBytes()
+	hadRealSetting := isCopied && given == s.job.real.maintenanceBytes
+	return isShortage && !hadRealSetting && required <= s.job.real.maintenanceBytes
 }

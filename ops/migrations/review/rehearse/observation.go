@@ -149,14 +149,6 @@ func (o Observation) allStepsPassed() bool { return o.Failure == nil && !o.hasRe
 
 func (o Observation) hasRefusedStep() bool { return slices.ContainsFunc(o.Steps, Step.WasSkipped) }
 
-// addDetail replaces the gap of this kind. It does nothing without objects.
-func (o *Observation) addDetail(kind gap.Kind, objects ...string) {
-	if len(objects) > 0 {
-		o.Gaps = ops.Filter(o.Gaps, func(g *gap.Gap) bool { return g.Kind != kind })
-		o.Gaps.Add(gap.Detail, gap.New(kind, objects...))
-	}
-}
-
 // newErrorGap omits the cause of the error, which may have row values.
 func newErrorGap(kind gap.Kind, err error) *gap.Gap {
 	if worded, hasWords := errors.AsType[*ops.Error](err); hasWords {
@@ -169,20 +161,19 @@ func newErrorGap(kind gap.Kind, err error) *gap.Gap {
 type record struct {
 	Observation
 
-	reversedFiles   []reverse.File // for the proof on rows; may be nil
-	largeTableBytes int64          // of the tables that the files use, if they were too large for a fresh copy
+	largeTableBytes int64 // of the tables that the files use, if they were too large for a fresh copy
 
 	stoppedAt   *Failure  // like Failure, but also if its cause is in the copy
 	usedTables  []string  // keys of the tables that the files have scanned or written
 	rowVersions string    // of these tables, with HasPassedOnLiveRows
 	timedOutAt  time.Time // when the files reached their time limit on small tables
+	settingsSQL string    // of the session in which the files ran
 	unreadViews []string  // names of the materialized views that need no refresh
-	dump        []byte    // of the schema, for further scratch databases; may be nil
 }
 
 // clone returns a copy in which the failure and the usage of the live statements can change.
-func (r *record) clone() record {
-	c := *r
+func (r record) clone() record {
+	c := r
 	if r.Failure != nil {
 		c.Failure = new(*r.Failure)
 	}

@@ -35,14 +35,17 @@ type OffendingRows struct {
 	IsRepairInFile bool
 }
 
+// offenderSearch finds offending rows in the copy in which a statement has failed.
+type offenderSearch struct{ db *scratchCopy }
+
 // findOffendingRows returns nil if the statement failed for another reason than some rows. The linter knows a query for most kinds of conflict.
 // For the others, PostgreSQL runs the statement on parts of the table.
-func (r *rehearsalRun) findOffendingRows(ctx context.Context, copyURL ops.Secret, f Failure) *OffendingRows {
-	step := r.steps[f.Step]
+func (o offenderSearch) findOffendingRows(ctx context.Context, steps []lint.ParsedStep, f Failure) *OffendingRows {
+	step := steps[f.Step]
 	if f.Statement < 0 || f.Statement >= len(step.Script.Statements) || !canBeCausedByRows(f.Code) {
 		return nil
 	}
-	if err := r.repeatRolledBackStatements(ctx, step.Script, f.Statement); err != nil {
+	if err := o.repeatRolledBackStatements(ctx, step.Script, f.Statement); err != nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, offendingRowsTimeout)
@@ -50,15 +53,15 @@ func (r *rehearsalRun) findOffendingRows(ctx context.Context, copyURL ops.Secret
 	failed, earlier := step, step
 	failed.Script.Statements, failed.Step.AppliedStatements = step.Script.Statements[f.Statement:f.Statement+1], 0
 	earlier.Script.Statements = step.Script.Statements[:f.Statement]
-	found := r.queryOffendingRows(ctx, copyURL, failed, f)
-	if probed := r.probeOffendingRows(ctx, failed.Script.Statements[0].Node); probed.Count > found.Count {
+	found := o.queryOffendingRows(ctx, failed, f)
+	if probed := o.probeOffendingRows(ctx, failed.Script.Statements[0].Node); probed.Count > found.Count {
 		found = probed
 	}
 	if found.Count == 0 {
 		return nil
 	}
 	_, name := schema.SplitKey(found.Table)
-	usedEarlier := lint.MentionedNames(append(slices.Clone(r.steps[:f.Step]), earlier))
+	usedEarlier := lint.MentionedNames(append(slices.Clone(steps[:f.Step]), earlier))
 	found.IsRepairInFile = slices.ContainsFunc(usedEarlier, func(n schema.RelationName) bool { return n.Name == name })
 	found.Table = ops.PrintableName(strings.TrimPrefix(found.Table, "public."))
 	return &found
@@ -70,8 +73,8 @@ func canBeCausedByRows(code string) bool {
 }
 
 // repeatRolledBackStatements gives the copy the state that the failed statement has seen.
-func (r *rehearsalRun) repeatRolledBackStatements(ctx context.Context, file script.Script, failedStatement int) error {
-	if r.conn.PgConn().TxStatus() == 'I' {
+func (o offenderSearch) repeatRolledBackStatements(ctx context.Context, file script.Script, failedStatement int) error {
+	if o.db.conn.PgConn().TxStatus() == 'I' {
 		return nil
 	}
 	first := 0
@@ -79,7 +82,7 @@ func (r *rehearsalRun) repeatRolledBackStatements(ctx context.Context, file scri
 		first = file.AtomicGroupEnd(first)
 	}
 	texts := ops.Map(file.Statements[first:failedStatement], func(statement script.Statement) string { return statement.Text })
-	runner := fileRunner{lockTracer: &lockTracer{conn: r.conn}}
+	runner := fileRunner{lockTracer: &lockTracer{conn: o.db.conn}}
 	for _, sql := range slices.Concat([]string{"ROLLBACK", "BEGIN"}, texts) {
 		if err := runner.exec(ctx, sql); err != nil {
 			return err
@@ -89,8 +92,8 @@ func (r *rehearsalRun) repeatRolledBackStatements(ctx context.Context, file scri
 }
 
 // queryOffendingRows runs the linter's queries for a step with one statement. The result is empty if none of them finds a row.
-func (r *rehearsalRun) queryOffendingRows(ctx context.Context, copyURL ops.Secret, step lint.ParsedStep, f Failure) OffendingRows {
-	c, err := apply.Open(ctx, r.options.readerOptions(copyURL, "rehearsal_url"))
+func (o offenderSearch) queryOffendingRows(ctx context.Context, step lint.ParsedStep, f Failure) OffendingRows {
+	c, err := apply.Open(ctx, o.db.job.options.readerOptions(o.db.login.URL, "rehearsal_url"))
 	if err != nil {
 		return OffendingRows{}
 	}
@@ -104,7 +107,7 @@ func (r *rehearsalRun) queryOffendingRows(ctx context.Context, copyURL ops.Secre
 		if requirement.Code != f.Code || isOtherColumn {
 			continue
 		}
-		table, err := r.readKeyedTable(ctx, sqltree.TableSQL(schema.SplitKey(requirement.Table)))
+		table, err := o.readKeyedTable(ctx, sqltree.TableSQL(schema.SplitKey(requirement.Table)))
 		if err != nil {
 			continue
 		}
@@ -113,7 +116,7 @@ func (r *rehearsalRun) queryOffendingRows(ctx context.Context, copyURL ops.Secre
 		if values, rest, isGrouped := strings.Cut(strings.TrimPrefix(query, "SELECT "), ", count(*) FROM "); isGrouped {
 			query = fmt.Sprintf("SELECT * FROM %s WHERE (%s) IN (SELECT %[2]s FROM %s)", table.sql, values, rest)
 		}
-		rows, err := r.readOffendingRows(ctx, table, query)
+		rows, err := o.readOffendingRows(ctx, table, query)
 		if err == nil && rows.Count > 0 {
 			_, condition, _ := strings.Cut(query, " WHERE ")
 			rows.RepairSQL = rows.buildRepairSQL(table, condition, requirement, facts.Tables[requirement.Table])
@@ -139,21 +142,22 @@ const keyedTableSQL = `SELECT n.nspname || '.' || c.relname, c.oid::regclass::te
 		WHERE i.indrelid = c.oid AND i.indisprimary AND k.place <= i.indnkeyatts AND a.attrelid = c.oid AND a.attnum = k.number) k
 	WHERE c.oid = $1::text::regclass`
 
-func (r *rehearsalRun) readKeyedTable(ctx context.Context, nameSQL string) (t keyedTable, err error) {
-	err = r.conn.QueryRow(ctx, keyedTableSQL, nameSQL).Scan(&t.key, &t.sql, &t.keyColumns, &t.areKeysOpaque)
+func (o offenderSearch) readKeyedTable(ctx context.Context, nameSQL string) (t keyedTable, err error) {
+	err = o.db.conn.QueryRow(ctx, keyedTableSQL, nameSQL).Scan(&t.key, &t.sql, &t.keyColumns, &t.areKeysOpaque)
 	return t, err
 }
 
 // readOffendingRows counts the rows of a query, and reads their first keys.
-func (r *rehearsalRun) readOffendingRows(ctx context.Context, table keyedTable, query string) (OffendingRows, error) {
+func (o offenderSearch) readOffendingRows(ctx context.Context, table keyedTable, query string) (OffendingRows, error) {
 	rows := OffendingRows{Table: table.key, AreKeysOpaque: table.areKeysOpaque}
-	if err := r.conn.QueryRow(ctx, "SELECT count(*) FROM ("+query+") r").Scan(&rows.Count); err != nil || len(table.keyColumns) == 0 {
+	err := o.db.conn.QueryRow(ctx, "SELECT count(*) FROM ("+query+") r").Scan(&rows.Count)
+	if err != nil || len(table.keyColumns) == 0 {
 		return rows, err
 	}
 	keysSQL := fmt.Sprintf("SELECT array_agg(k) FROM (SELECT concat_ws(', ', %s) AS k FROM (%s) r ORDER BY %[1]s LIMIT %[3]d) k",
 		strings.Join(table.keyColumns, ", "), query, maxOffendingKeys)
-	_ = r.conn.QueryRow(ctx, keysSQL).Scan(&rows.Keys) // some queries of the linter lack the keys
-	if len(table.keyColumns) > 1 {                     // a list must show where each key ends
+	_ = o.db.conn.QueryRow(ctx, keysSQL).Scan(&rows.Keys) // some queries of the linter lack the keys
+	if len(table.keyColumns) > 1 {                        // a list must show where each key ends
 		rows.Keys = ops.Map(rows.Keys, func(key string) string { return "(" + key + ")" })
 	}
 	return rows, nil

@@ -36,20 +36,20 @@ func (o Observation) SelectAffectedTables(steps []lint.ParsedStep, tables []stri
 }
 
 // findOmittedRows returns nil unless the result may depend on rows that the backup leaves out.
-func (r *rehearsalRun) findOmittedRows(t *record) *gap.Gap {
+func (t *trial) findOmittedRows() *gap.Gap {
 	failure := t.Failure
 	failsWithAnyRows := failure != nil && !canBeCausedByRows(failure.Code)
-	omitted := t.Gaps.ListObjects(gap.OmittedRows)
+	omitted := t.db.gaps.ListObjects(gap.OmittedRows)
 	if len(omitted) == 0 || failsWithAnyRows {
 		return nil
 	}
 
-	steps := r.steps
+	steps := t.steps
 	if failure != nil {
 		steps = steps[:failure.Step+1]
 	}
 
-	affected := t.SelectAffectedTables(steps, r.missing.omittedParts)
+	affected := t.SelectAffectedTables(steps, t.db.missing.omittedParts)
 	if len(affected) == 0 && (failure == nil || !failure.insideFunction) {
 		return nil
 	}

@@ -99,7 +99,7 @@ func (f *fileRunner) mayChangeShared(ctx context.Context, code string) (bool, er
 	if slices.ContainsFunc(bodies, hasSharedChange) {
 		return true, nil
 	}
-	return f.isOnRealServer && canCreateRoles && slices.ContainsFunc(bodies, hasUnknownDynamicSQL), nil
+	return f.place == LiveServer && canCreateRoles && slices.ContainsFunc(bodies, hasUnknownDynamicSQL), nil
 }
 
 // listReachableCode returns the code itself and the bodies of the functions that it may run, without comments.

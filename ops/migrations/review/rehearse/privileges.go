@@ -30,7 +30,7 @@ type realRole struct {
 
 // createMissingRoles creates the roles of the real database on another server, without login and as far as the session
 // may. It never changes a role that the server had already. conn is connected to any database of that server.
-func (r *rehearsalRun) createMissingRoles(ctx context.Context, conn *pgx.Conn) error {
+func (r *rehearsal) createMissingRoles(ctx context.Context, conn *pgx.Conn) error {
 	var roles []realRole
 	var batch pgx.Batch
 	batch.Queue(rolesSQL, joinFiles(r.steps)).Query(connect.CollectInto(&roles, pgx.RowToStructByPos[realRole]))
@@ -74,12 +74,6 @@ func marshalRoles(roles []realRole) string {
 
 func joinFiles(steps []lint.ParsedStep) string {
 	return strings.ToValidUTF8(strings.Join(ops.Map(steps, func(s lint.ParsedStep) string { return string(s.Step.File().SQL) }), "\n"), "")
-}
-
-// queueOwnersAndPrivileges gives the objects of the scratch database the owners, privileges and default privileges of
-// the real one, as far as this role may.
-func (r *rehearsalRun) queueOwnersAndPrivileges(batch *pgx.Batch) {
-	queueCommands(batch, r.real.rightsCommands, func(failureCount int) { r.hasRealRights = failureCount == 0 })
 }
 
 // tryCommands runs the commands in one round trip, and continues after those that fail.

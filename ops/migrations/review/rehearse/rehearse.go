@@ -1,6 +1,6 @@
 // Package rehearse runs a migration in a scratch database that has the schema of the real one. It traces what each
-// statement locks, rewrites and scans. Read Rehearser.Rehearse in this file first, then rehearsal_run.go,
-// server_choice.go and small_tables.go.
+// statement locks, rewrites and scans. Read Rehearser.Rehearse in this file first, then rehearsal.go, site.go
+// and trial.go.
 package rehearse
 
 import (
@@ -17,6 +17,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/reverse"
 	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/pg/scratchserver"
@@ -78,17 +79,12 @@ type Rehearser struct {
 	maxSmallTableBytes   int64 // like the next limit, a field for tests
 	maxTimeOnSmallTables time.Duration
 
-	mu           sync.Mutex
-	cachedTraces []cachedTrace // oldest first
+	mu sync.Mutex // orders the beginning of background work and Close
 
-	largeTableBytesByKey map[string]int64 // see rememberLargeTables
-	cachedReverses       []cachedReverses // oldest first
-}
-
-// cachedTrace is a stored result. Its key identifies database, files, schema and privileges.
-type cachedTrace struct {
-	key string
-	record
+	records         cache[record]      // by database, files, schema and privileges
+	readings        cache[readings]    // by the same key
+	provedReverses  cache[reverse.Set] // by the same key, for the check before the run
+	largeTableBytes cache[int64]       // see rememberLargeTables
 }
 
 func New(log *slog.Logger) *Rehearser {
@@ -96,6 +92,10 @@ func New(log *slog.Logger) *Rehearser {
 		log: log, SizeCheckInterval: sizeCheckInterval,
 		maxSmallTableBytes: maxSmallTableBytes, maxTimeOnSmallTables: MaxTimeOnSmallTables,
 	}
+	r.records.limit = maxCachedTraces
+	r.readings.limit = maxCachedDumps
+	r.provedReverses.limit = maxCachedTraces
+	r.largeTableBytes.limit = maxRememberedRehearsals
 	r.lifetime, r.endLifetime = context.WithCancelCause(context.Background())
 	return r
 }
@@ -120,12 +120,12 @@ func (r *Rehearser) Close() {
 // over live. It returns no error: the gaps say why it is incomplete. The same files on the same schema are rehearsed
 // once, also for concurrent callers.
 func (r *Rehearser) Rehearse(ctx context.Context, o Options, live *apply.Conn, steps []lint.ParsedStep) Observation {
-	run := &rehearsalRun{rehearser: r, options: o, steps: steps, timeout: rehearsalTimeout}
+	job := r.newRehearsal(o, steps, rehearsalTimeout)
 	if deadline, hasDeadline := ctx.Deadline(); hasDeadline { // the caller needs some time for the rest of its plan
-		run.timeout = min(run.timeout, time.Until(deadline)*9/10)
+		job.timeout = min(job.timeout, time.Until(deadline)*9/10)
 	}
 
-	trace := r.runUntilClosed(ctx, run, func(ctx context.Context) error { return run.findOrRehearse(ctx, live) })
+	trace := job.runUntilClosed(ctx, func(ctx context.Context) (record, error) { return job.findOrRehearse(ctx, live) })
 	if o.CopiesSmallTables {
 		r.rememberLargeTables(o, steps, trace)
 	}
@@ -133,44 +133,6 @@ func (r *Rehearser) Rehearse(ctx context.Context, o Options, live *apply.Conn, s
 		return Observation{Gaps: gap.List{refusal.WithPart(gap.Skipped)}}
 	}
 	return trace.Observation
-}
-
-// runUntilClosed calls work with a context that ends after the run's timeout, or with Close. The trace has what people
-// should know, and the error of work is for the log.
-func (r *Rehearser) runUntilClosed(ctx context.Context, run *rehearsalRun, work func(context.Context) error) record {
-	r.mu.Lock()
-	if r.lifetime.Err() != nil {
-		r.mu.Unlock()
-		return record{Gaps: gap.List{{Part: gap.Refused, Kind: gap.Closing}}}
-	}
-	r.running.Add(1)
-	r.mu.Unlock()
-	defer r.running.Done()
-
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	defer context.AfterFunc(r.lifetime, func() { cancel(errClosing) })()
-	ctx, cancelAfterTimeout := context.WithTimeout(ctx, run.timeout)
-	defer cancelAfterTimeout()
-
-	var err error
-	run.id, run.startedAt = newID(), time.Now()
-	if p := ops.CapturePanic(func() { err = work(ctx) }); p != nil { // a later rehearsal removes the database
-		r.log.Error("rehearsal: panic", "database", run.options.Alias, "cause", ops.Redact(fmt.Sprint(p)))
-		run.trace.Gaps.Set(gap.Stopped, gap.New(gap.InternalError))
-	}
-	if err != nil {
-		r.log.Warn("rehearsal", "database", run.options.Alias, "cause", ops.Redact(errorWithCause(err)))
-	}
-	stop, _ := errors.AsType[*gap.Gap](err)
-	if stop == nil && err != nil && ctx.Err() != nil && !errors.Is(err, errNoSlot) {
-		stop = run.findInterruption(ctx)
-	}
-	if stop != nil {
-		run.trace.Gaps.Set(gap.Refused, nil)
-		run.trace.Gaps.Set(gap.Stopped, run.addUntriedFiles(stop))
-	}
-	return run.trace
 }
 
 // claimKey waits until no other rehearsal has the key.
@@ -201,25 +163,31 @@ func hashSteps(steps []lint.ParsedStep) string {
 	return hex.EncodeToString(h.Sum(nil))
 }
 
-func (r *Rehearser) cacheTrace(key string, t record) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	others := slices.DeleteFunc(r.cachedTraces, func(k cachedTrace) bool { return k.key == key })
-	r.cachedTraces = append(others[max(0, len(others)-maxCachedTraces+1):], cachedTrace{key, t})
-	if i := len(r.cachedTraces) - maxCachedDumps - 1; i >= 0 {
-		r.cachedTraces[i].dump = nil
-		r.cachedTraces[i].reversedFiles = nil
-	}
+// cache keeps the newest values. It is safe for concurrent use.
+type cache[T any] struct {
+	limit   int
+	mu      sync.Mutex
+	entries []cacheEntry[T] // oldest first
 }
 
-func (r *Rehearser) findCachedTrace(key string) (record, bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	i := slices.IndexFunc(r.cachedTraces, func(k cachedTrace) bool { return k.key == key })
-	if i < 0 {
-		return record{}, false
-	}
-	return r.cachedTraces[i].clone(), true
+type cacheEntry[T any] struct {
+	key   string
+	value T
+}
+
+func (c *cache[T]) store(key string, value T) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.entries = slices.DeleteFunc(c.entries, func(e cacheEntry[T]) bool { return e.key == key })
+	c.entries = append(c.entries, cacheEntry[T]{key, value})
+	c.entries = slices.Delete(c.entries, 0, max(0, len(c.entries)-c.limit))
+}
+
+func (c *cache[T]) find(key string) (_ T, isCached bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	entry, isCached := ops.Find(c.entries, func(e cacheEntry[T]) bool { return e.key == key })
+	return entry.value, isCached
 }
 
 func errorWithCause(err error) string {

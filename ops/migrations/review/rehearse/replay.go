@@ -2,6 +2,7 @@ package rehearse
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
@@ -35,12 +36,13 @@ type Replay struct {
 // Replay runs the earlier files of a folder in an empty database on a temporary server, and then the new ones. It has
 // the guards and limits of a rehearsal. The steps of folder.Plans get their refusals, and the traces of changed types.
 func (r *Rehearser) Replay(ctx context.Context, folder Folder) Replay {
-	run := &rehearsalRun{rehearser: r, timeout: rehearsalTimeout, real: newAssumedDatabase(folder)}
-	run.steps = slices.Concat(folder.Earlier, slices.Concat(folder.Plans...))
-	replay := &replayRun{run: run, folder: folder}
+	job := r.newRehearsal(Options{}, slices.Concat(folder.Earlier, slices.Concat(folder.Plans...)), rehearsalTimeout)
+	job.real = newAssumedDatabase(folder)
+	replay := &replayRun{job: job, folder: folder}
 
-	trace := r.runUntilClosed(ctx, run, func(ctx context.Context) error {
-		return run.useChosenServer(ctx, folder.describeNeed(run.steps), replay.replayOn)
+	trace := job.runUntilClosed(ctx, func(ctx context.Context) (record, error) {
+		err := job.useChosenServer(ctx, folder.describeNeed(job.steps), replay.replayOn)
+		return record{Steps: make([]Step, replay.begunCount)}, err // so that a limit names the file
 	})
 	replay.Gaps = append(replay.Gaps, trace.Gaps...)
 	return replay.Replay
@@ -57,38 +59,40 @@ func newAssumedDatabase(folder Folder) *realDatabase {
 
 type replayRun struct {
 	Replay
-	run    *rehearsalRun
+	job    *rehearsal
+	db     *scratchCopy
 	folder Folder
 
 	creatableExtensions []string
 	omittedSQL          string // the statements that have not run, so that their objects are missing
+	begunCount          int    // of files
 	lacksExtension      bool
 }
 
 func (r *replayRun) replayOn(ctx context.Context, choice scratchserver.Choice) error {
 	if choice.Kind != scratchserver.Temporary {
-		return r.run.recordRefusal(explainMissingServer(choice))
+		return explainMissingServer(choice)
 	}
 
-	options := connect.Options{URL: choice.URL, DisplayName: "The temporary server", CancelTimeout: cancelTimeout}
-	adminConn, err := connect.Open(ctx, options)
+	options := connect.Options{DisplayName: "The temporary server", CancelTimeout: cancelTimeout}
+	server, err := openTemporaryServer(ctx, options, choice)
 	if err != nil {
-		return r.run.recordRefusal(err)
+		return err
 	}
-	r.run.scratchServer = &scratchServer{connectOptions: options, adminConn: adminConn, isTemporary: true}
-	r.run.scratch = &scratchDatabase{adminConn: adminConn, name: scratchPrefix + r.run.id}
-	defer r.run.removeScratchDatabase(ctx, r.run.scratch)
+	server.database = scratchPrefix + newID()
+	r.db = r.job.newCopy(server, fromDump)
+	defer r.db.close()
 
 	if err := r.createDatabase(ctx); err != nil {
 		const message = "The database on the temporary server could not be created."
-		return r.run.recordRefusal(ensureMessage(err, message, ops.RedactedExcerpt(err.Error())))
+		return ensureMessage(err, message, ops.RedactedExcerpt(err.Error()))
 	}
 
 	r.Major = choice.Major
-	if err = r.run.limitSize(ctx, r.runFolder); err != nil {
-		r.run.trace.Gaps.Set(gap.Stopped, r.run.findInterruption(ctx))
+	if err = r.db.limitSize(ctx, r.runFolder); err != nil {
+		return errors.Join(errInterrupted, err)
 	}
-	return err
+	return nil
 }
 
 // creatableExtensionsSQL lists the extensions that files can create, although they run without a superuser.
@@ -96,33 +100,33 @@ const creatableExtensionsSQL = `SELECT name::text FROM pg_available_extension_ve
 	EXCEPT SELECT extname::text FROM pg_extension`
 
 func (r *replayRun) createDatabase(ctx context.Context) (err error) {
-	scratch := r.run.scratch
-	if _, err := scratch.adminConn.Exec(ctx, "CREATE DATABASE "+scratch.name+" TEMPLATE template0"); err != nil {
+	scratch := r.db.server
+	if _, err := scratch.adminConn.Exec(ctx, "CREATE DATABASE "+scratch.database+" TEMPLATE template0"); err != nil {
 		return err
 	}
-	if r.run.conn, err = r.run.openSession(ctx, scratch); err != nil {
+	if err = r.db.openSession(ctx); err != nil {
 		return err
 	}
 
-	r.creatableExtensions, err = readStrings(ctx, r.run.conn, creatableExtensionsSQL)
+	r.creatableExtensions, err = readStrings(ctx, r.db.conn, creatableExtensionsSQL)
 	if err != nil {
 		return err
 	}
 
 	commands := []string{ // a role can become an owner only where it may create objects
-		"GRANT CREATE ON DATABASE " + scratch.name + " TO PUBLIC",
+		"GRANT CREATE ON DATABASE " + scratch.database + " TO PUBLIC",
 		"GRANT ALL ON SCHEMA public TO PUBLIC",
 		"ALTER DEFAULT PRIVILEGES GRANT ALL ON SCHEMAS TO PUBLIC",
 	}
 	if r.folder.IsOfSupabase {
 		commands = append(commands, standin.BuildSupabaseSQL())
 	}
-	return connect.ExecScript(ctx, r.run.conn, commands...)
+	return connect.ExecScript(ctx, r.db.conn, commands...)
 }
 
 // runFolder stops where the history fails, because later files would meet another schema than in the real database.
 func (r *replayRun) runFolder(ctx context.Context) error {
-	runner, err := r.run.newFileRunner(ctx, &Observation{})
+	runner, err := r.db.newFileRunner(ctx, &Observation{})
 	if err != nil {
 		return err
 	}
@@ -155,7 +159,7 @@ func (r *replayRun) runFolder(ctx context.Context) error {
 // runPlan goes on after a file that fails, so that one run finds the refusals of all files.
 // It returns true if none has failed.
 func (r *replayRun) runPlan(ctx context.Context, plan []lint.ParsedStep, mayLackObjects bool) (bool, error) {
-	runner, err := r.run.newFileRunner(ctx, &Observation{}) // it traces the relations that exist now
+	runner, err := r.db.newFileRunner(ctx, &Observation{}) // it traces the relations that exist now
 	if err != nil {
 		return false, err
 	}
@@ -179,7 +183,7 @@ func (r *replayRun) runPlan(ctx context.Context, plan []lint.ParsedStep, mayLack
 
 // runFile returns the trace of one file, without its statements that cannot run here.
 func (r *replayRun) runFile(ctx context.Context, runner *fileRunner, step lint.ParsedStep) (*Observation, error) {
-	r.run.trace.Steps = append(r.run.trace.Steps, Step{}) // so that a limit names the file
+	r.begunCount++
 
 	step.Script.Statements = slices.Clone(step.Script.Statements)
 	for i, s := range step.Script.Statements {

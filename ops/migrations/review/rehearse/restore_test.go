@@ -18,13 +18,14 @@ func TestRefusedEntryLeavesOthersOfItsBatch(t *testing.T) {
 			{Kind: "EXTENSION", Name: "nothing", CreateSQL: "CREATE EXTENSION nothing;"},
 		}
 
-		var run rehearsalRun
-		if err := run.restoreEntries(t.Context(), connectUnprepared(t, url), entries); err != nil {
+		var missing missingObjects
+		if err := missing.restoreEntries(t.Context(), connectUnprepared(t, url), entries); err != nil {
 			t.Fatal(err)
 		}
 		tables := clustertest.QueryText(t, url, "SELECT string_agg(tablename, ' ' ORDER BY tablename) FROM pg_tables WHERE schemaname = 'public'")
-		if tables != "a b" || len(run.missing.others) != 1 || len(run.missing.extensions) != 1 {
-			t.Errorf("%s: got the tables %q without %+v, want a and b, without x and the extension", refused, tables, run.missing)
+		if tables != "a b" || len(missing.others) != 1 || len(missing.extensions) != 1 {
+			t.Errorf("%s: got the tables %q without %+v, want a and b, without x and the extension",
+				refused, tables, missing)
 		}
 	}
 }

@@ -46,13 +46,23 @@ func TestStoredRehearsalIsNotReusedAfterAnyChangeOfCatalogue(t *testing.T) {
 
 func TestRefusedCopyReturnsItsError(t *testing.T) {
 	url := newShopDatabase(t)
-	run := &rehearsalRun{options: sameServerOptions(t, url)}
+	run := newTestRehearser(t).newRehearsal(sameServerOptions(t, url), nil, rehearsalTimeout)
 	var err error
 	run.real, err = readRealDatabase(t.Context(), openLive(t, run.options))
 	testkit.FailOnError(t, err)
 
-	_, err = run.connectToCopy(t.Context(), scratchdb.Copy{URL: ops.Secret(url)})
-	if err == nil || !run.scratchServer.adminConn.IsClosed() {
+	if _, err = (rowsSite{job: run}).connectToCopy(t.Context(), scratchdb.Copy{URL: ops.Secret(url)}); err == nil {
+		t.Error("got no error for the real database")
+	}
+
+	var refused *scratchServer
+	_, err = run.connectServer(t.Context(), run.options.scratchServerOptions(""), func(
+		s *scratchServer, _ serverInfo,
+	) error {
+		refused = s
+		return errNoSlot
+	})
+	if err == nil || !refused.adminConn.IsClosed() {
 		t.Errorf("got %v, want an error and a closed connection", err)
 	}
 }

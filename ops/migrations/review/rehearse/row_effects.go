@@ -91,35 +91,33 @@ type countersByOID = map[uint32]useCounters
 
 // beginRowComparison reads the copied tables. The caller calls finish after the files have succeeded. The comparison is
 // optional: without it, the linter names the triggers.
-func (r *rehearsalRun) beginRowComparison(ctx context.Context) (finish func(old, now countersByOID) *lint.Effects) {
+func (r *rowTrial) beginRowComparison(ctx context.Context) (finish func(old, now countersByOID) *lint.Effects) {
 	if statements := listStatements(r.steps); statements != nil && !slices.ContainsFunc(statements, mayChangeValues) {
 		return func(_, _ countersByOID) *lint.Effects { return &lint.Effects{} }
 	}
 
-	filled := ops.Map(r.smallTables.listFilled(), func(t liveTable) string { return t.Key })
-	before, err := readRows(ctx, r.conn, filled, nil)
+	filled := ops.Map(r.db.smallTables.listFilled(), func(t liveTable) string { return t.Key })
+	before, err := readRows(ctx, r.db.conn, filled, nil)
 	if err == nil {
-		err = readDocumentKeys(ctx, r.conn, listDocumentColumns(before.tables))
+		err = readDocumentKeys(ctx, r.db.conn, listDocumentColumns(before.tables))
 	}
 
 	return func(old, now countersByOID) *lint.Effects {
 		var after *rowReading
 		if err == nil {
-			after, err = before.readAgain(ctx, r.conn, r.trace.usedTables)
+			after, err = before.readAgain(ctx, r.db.conn, r.usedTables)
 		}
 		if err != nil {
-			r.rehearser.log.Warn("rehearsal: rows not compared",
-				"database", r.options.Alias, "cause", DescribeWithoutValues(err))
+			r.db.job.warn("rehearsal: rows not compared", DescribeWithoutValues(err))
 			return nil
 		}
 
 		effects := compareReadings(before, after, old, now)
-		effects.HTTPRequests = r.httpRequests.Load()
+		effects.HTTPRequests = r.db.httpRequests.Load()
 
-		ofNewTables, countErr := countNewTables(ctx, r.conn, old, now)
+		ofNewTables, countErr := countNewTables(ctx, r.db.conn, old, now)
 		if countErr != nil {
-			r.rehearser.log.Warn("rehearsal: new tables not counted",
-				"database", r.options.Alias, "cause", DescribeWithoutValues(countErr))
+			r.db.job.warn("rehearsal: new tables not counted", DescribeWithoutValues(countErr))
 		}
 		effects.Counts = append(effects.Counts, ofNewTables...)
 		effects.Counts = slices.DeleteFunc(effects.Counts, func(c lint.RowCounts) bool { return isUndoTable(c.Key) })

@@ -85,13 +85,13 @@ func findSourceTable(n *pg.Node) (table *pg.RangeVar, where **pg.Node) {
 }
 
 // probeOffendingRows returns the rows of the first probe that fails. The result is empty if there is none, or if the table has no primary key.
-func (r *rehearsalRun) probeOffendingRows(ctx context.Context, failed *pg.Node) OffendingRows {
+func (o offenderSearch) probeOffendingRows(ctx context.Context, failed *pg.Node) OffendingRows {
 	for _, probe := range newRowProbes(failed) {
-		table, err := r.readKeyedTable(ctx, sqltree.TableSQL(probe.table.GetSchemaname(), probe.table.GetRelname()))
+		table, err := o.readKeyedTable(ctx, sqltree.TableSQL(probe.table.GetSchemaname(), probe.table.GetRelname()))
 		if err != nil || len(table.keyColumns) == 0 {
 			continue
 		}
-		rows, err := r.runProbe(ctx, probe, table)
+		rows, err := o.runProbe(ctx, probe, table)
 		if err == nil && rows.Count > 0 {
 			rows.RepairSQL = rows.buildRepairSQL(table, "", rowcheck.Requirement{Columns: probe.columns}, schema.Table{})
 			return rows
@@ -101,8 +101,8 @@ func (r *rehearsalRun) probeOffendingRows(ctx context.Context, failed *pg.Node) 
 }
 
 // runProbe numbers the keys of the table, and tries all rows in this order. It undoes everything at the end.
-func (r *rehearsalRun) runProbe(ctx context.Context, probe rowProbe, table keyedTable) (OffendingRows, error) {
-	tx, err := r.conn.Begin(ctx)
+func (o offenderSearch) runProbe(ctx context.Context, probe rowProbe, table keyedTable) (OffendingRows, error) {
+	tx, err := o.db.conn.Begin(ctx)
 	if err != nil {
 		return OffendingRows{}, err
 	}
@@ -127,7 +127,9 @@ func (r *rehearsalRun) runProbe(ctx context.Context, probe rowProbe, table keyed
 	if err != nil || len(search.offenders) == 0 {
 		return OffendingRows{}, err
 	}
-	rows, err := r.readOffendingRows(ctx, table, "SELECT * FROM pg_temp.dbbot_keys WHERE dbbot_number IN ("+strings.Join(search.offenders, ", ")+")")
+	rows, err := o.readOffendingRows(
+		ctx, table, "SELECT * FROM pg_temp.dbbot_keys WHERE dbbot_number IN ("+strings.Join(search.offenders, ", ")+")",
+	)
 	rows.MayBeMore = search.hasStopped
 	return rows, err
 }

@@ -34,8 +34,8 @@ var errorWords = strings.Fields(`a affect allow alter ambiguous an argument arra
 var messageToken = lazyregexp.New(`"[^"\pC]*"|\w+|[^ /-]`)
 
 // removeValues returns a failure on real rows as people may see it.
-func (r *rehearsalRun) removeValues(f Failure) *Failure {
-	knownSQL := fmt.Sprint(joinFiles(r.steps), "\n", string(r.trace.dump), r.trace.Schema.Changes)
+func (r *rowTrial) removeValues(f Failure) *Failure {
+	knownSQL := fmt.Sprint(joinFiles(r.steps), "\n", string(r.db.job.dump), r.onSchema.Schema.Changes)
 	message, code := redactRowError(f.serverError, knownSQL)
 	return &Failure{Step: f.Step, Statement: f.Statement, Line: f.Line, Message: message, Code: code, DependsOnRows: true, IsOnLiveRows: true}
 }

@@ -41,134 +41,124 @@ type tableSelector = func(scratchdb.RowOrigin) (scratchdb.TableSelection, error)
 func (r *Rehearser) RehearseOnRows(
 	ctx context.Context, o Options, current planner.Status, steps []lint.ParsedStep,
 ) Observation {
-	run := &rehearsalRun{rehearser: r, options: o, steps: steps, timeout: rowRehearsalTimeout, isOnCopiedRows: true}
-	return r.runUntilClosed(ctx, run, func(ctx context.Context) error {
-		return run.readAndRehearseOnRows(ctx, current)
+	job := r.newRehearsal(o, steps, rowRehearsalTimeout)
+	var place site = backupSite{job: job, current: current}
+	if o.Rows != nil {
+		copyTables := func(ctx context.Context, selectTables tableSelector) (scratchdb.Copy, error) {
+			return o.Rows.CopyTables(ctx, o.Alias, job.findServerForRows, selectTables)
+		}
+		place = rowsSite{job: job, current: current, copyTables: copyTables, maxBytes: maxCopiedTableBytes}
+	}
+
+	return job.runUntilClosed(ctx, func(ctx context.Context) (record, error) {
+		live, err := apply.Open(ctx, o.readerOptions(o.URL, o.Setting))
+		if err != nil {
+			return record{}, err
+		}
+		defer live.Close()
+		if job.real, err = readRealDatabase(ctx, live); err != nil {
+			return record{}, err
+		}
+
+		job.workload = job.readWorkload(ctx)
+		const preparesReverses = false
+		return tryFiles(ctx, place, steps, preparesReverses)
 	}).Observation
 }
 
-func (r *rehearsalRun) readAndRehearseOnRows(ctx context.Context, current planner.Status) (err error) {
-	live, err := apply.Open(ctx, r.options.readerOptions(r.options.URL, r.options.Setting))
-	if err != nil {
-		return r.recordRefusal(err)
-	}
-	defer live.Close()
-	if r.real, err = readRealDatabase(ctx, live); err != nil {
-		return r.recordRefusal(err)
-	}
-
-	if r.options.Rows == nil {
-		return r.rehearseOnBackup(ctx, current)
-	}
-
-	copyTables := func(selectTables tableSelector) (scratchdb.Copy, error) {
-		return r.options.Rows.CopyTables(ctx, r.options.Alias, r.findServerForRows, selectTables)
-	}
-	return r.copyRowsAndRun(ctx, current, copyTables, maxCopiedTableBytes)
+// rowsSite gets its copies from a branch or a backup, and brings them to the state of the real database.
+type rowsSite struct {
+	job        *rehearsal
+	current    planner.Status
+	place      Place
+	maxBytes   int64
+	copyTables func(context.Context, tableSelector) (scratchdb.Copy, error)
 }
 
-// copyRowsAndRun makes the copy, brings it to the state of the real database, and runs the steps there.
-func (r *rehearsalRun) copyRowsAndRun(
-	ctx context.Context, current planner.Status, copyTables func(tableSelector) (scratchdb.Copy, error), maxBytes int64,
-) error {
-	selectTables := func(origin scratchdb.RowOrigin) (scratchdb.TableSelection, error) {
-		selection := selectUsedTables(slices.Concat(r.listLaterSteps(ctx, origin, current), r.steps))
-		selection.MaxBytes = maxBytes
+// use returns when the copy is removed.
+func (r rowsSite) use(ctx context.Context, work copyUser) error {
+	copied, err := r.copyTables(ctx, func(origin scratchdb.RowOrigin) (scratchdb.TableSelection, error) {
+		selection := selectUsedTables(slices.Concat(r.listLaterSteps(ctx, origin), r.job.steps))
+		selection.MaxBytes = r.maxBytes
 		return selection, nil
-	}
-
-	copied, err := copyTables(selectTables)
+	})
 	if err != nil {
-		return r.recordRefusal(ensureMessage(err, "The rows could not be copied.", "See dbbot's log."))
+		return ensureMessage(err, "The rows could not be copied.", "See dbbot's log.")
 	}
 	defer func() {
 		if err := copied.Drop(ctx); err != nil {
-			r.rehearser.log.Warn("rehearsal on rows: the copy stays behind", "database", r.options.Alias, "cause", ops.Redact(errorWithCause(err)))
+			r.job.warn("rehearsal on rows: the copy stays behind", errorWithCause(err))
 		}
 	}()
-	r.isBranch, r.missing.emptyTables = copied.Origin.IsPresent, copied.EmptyTables
+
+	db, err := r.connectToCopy(ctx, copied)
+	if err != nil {
+		return err
+	}
+	defer db.close()
+
+	if err = db.openSession(ctx); err == nil {
+		err = dropExternalObjects(ctx, db.conn, &db.missing)
+	}
+	if err == nil && db.source == fromBackup {
+		err = r.catchUp(ctx, db)
+	}
+	if err != nil {
+		return err
+	}
+	return work(ctx, db)
+}
+
+// connectToCopy refuses a copy that is the real database after all.
+func (r rowsSite) connectToCopy(ctx context.Context, copied scratchdb.Copy) (*scratchCopy, error) {
+	options := r.job.options.scratchServerOptions(r.job.applicationName())
+	options.URL = copied.URL
+	options.Settings = map[string]string{"statement_timeout": milliseconds(readTimeout)}
+	server, err := r.job.connectServer(ctx, options, func(server *scratchServer, info serverInfo) error {
+		if server.place == LiveServer {
+			return &ops.Error{Message: "The copy is on the real server.", Hint: otherServerForRowsHint}
+		}
+		server.place = r.place
+		server.database = info.database
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	db := r.job.newCopy(server, fromBackup)
+	if copied.Origin.IsPresent {
+		db.source = fromBranch
+	}
+	db.rowsAt = copied.Origin.At
+	db.missing = missingObjects{emptyTables: copied.EmptyTables, omittedParts: copied.OmittedParts}
 	if copied.OmittedTables != "" {
-		r.trace.addDetail(gap.OmittedRows, copied.OmittedTables)
+		db.gaps.SetDetail(gap.OmittedRows, copied.OmittedTables)
 	}
-	r.missing.omittedParts = copied.OmittedParts
-	scratch, err := r.connectToCopy(ctx, copied)
-	if err != nil {
-		return r.recordRefusal(err)
-	}
-	r.scratch = scratch
-	defer connect.Close(scratch.adminConn)
-	defer r.closeSessions()
-	if !copied.Origin.IsPresent {
-		if err := r.catchUp(ctx, current); err != nil {
-			return r.recordRefusal(err)
-		}
-	}
-	r.workload = r.readWorkload(ctx)
-	err = r.runFiles(ctx, scratch)
-	if failure := r.trace.Failure; err == nil && failure != nil {
-		failure.Rows = r.findOffendingRows(ctx, copied.URL, *failure)
-	}
-	return err
+	return db, nil
 }
 
-// findServerForRows returns the address of a server for the copy, and creates the roles there. It refuses the real server: a
-// copy there would slow down the application.
-func (r *rehearsalRun) findServerForRows(ctx context.Context) (ops.Secret, error) {
+const otherServerForRowsHint = "Set migrations.rehearsal_url to another server."
+
+// findServerForRows returns the address of a server for the copy, and creates the roles there. It refuses the real
+// server: a copy there would slow down the application.
+func (r *rehearsal) findServerForRows(ctx context.Context) (ops.Secret, error) {
 	options := r.options.scratchServerOptions(r.applicationName())
-	conn, err := connect.Open(ctx, options)
+	server, err := r.connectServer(ctx, options, func(server *scratchServer, info serverInfo) error {
+		if server.place != LiveServer {
+			return server.checkCanRehearseSafely(r.options, r.real, info)
+		}
+		return &ops.Error{
+			Message: options.URLSetting + " is on the server of " + ops.PrintableName(r.options.Alias) +
+				", and dbbot does not rehearse with rows there.",
+			Hint: otherServerForRowsHint,
+		}
+	})
 	if err != nil {
 		return "", err
 	}
-	server := scratchServer{connectOptions: options, adminConn: conn}
 	defer connect.Close(server.adminConn)
-	info, err := server.readInfo(ctx, r.options, r.real)
-	if err == nil && !server.isRealServer {
-		err = server.checkCanRehearseSafely(r.options, r.real, info)
-	}
-	if err != nil {
-		return "", err
-	}
-	if server.isRealServer {
-		return "", &ops.Error{
-			Message: options.URLSetting + " is on the server of " + ops.PrintableName(r.options.Alias) + ", and dbbot does not rehearse with rows there.",
-			Hint:    "Set migrations.rehearsal_url to another server.",
-		}
-	}
-	return options.URL, r.createMissingRoles(ctx, conn) // a restore omits the policies if a role is missing
-}
-
-// connectToCopy opens the sessions for the files and for checks of the size. It refuses a copy that is the real database after all.
-func (r *rehearsalRun) connectToCopy(ctx context.Context, copied scratchdb.Copy) (_ *scratchDatabase, err error) {
-	options := r.options.scratchServerOptions(r.applicationName())
-	options.URL, options.Settings = copied.URL, map[string]string{"statement_timeout": milliseconds(readTimeout)}
-	scratch := &scratchDatabase{connectOptions: options}
-	scratch.adminConn, err = connect.Open(ctx, options)
-	if err != nil {
-		return nil, err
-	}
-	defer func() {
-		if err != nil {
-			connect.Close(scratch.adminConn)
-		}
-	}()
-	r.scratchServer = &scratchServer{connectOptions: options, adminConn: scratch.adminConn}
-	r.scratchServer.isTemporary = r.isOnTemporaryServer
-	r.usesOtherRole = r.scratchServer.isTemporary && r.real.canActBeyond
-	info, err := r.scratchServer.readInfo(ctx, r.options, r.real)
-	if err == nil && r.scratchServer.isRealServer {
-		err = &ops.Error{Message: "The copy is on the real server.", Hint: "Set migrations.rehearsal_url to another server."}
-	}
-	if err != nil {
-		return nil, err
-	}
-	scratch.name, r.scratchServer.templateDatabase = info.database, info.database
-	r.trace.Copy = r.scratchServer.describeCopy()
-	r.trace.Copy.RowsAt = copied.Origin.At
-	r.conn, err = r.openSession(ctx, scratch)
-	if err == nil {
-		err = dropExternalObjects(ctx, r.conn, &r.missing)
-	}
-	return scratch, err
+	return options.URL, r.createMissingRoles(ctx, server.adminConn) // a restore omits the policies if a role is missing
 }
 
 // selectUsedTables selects the tables that the steps name, for a database that is too large to copy. In text that the

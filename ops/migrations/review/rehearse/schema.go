@@ -71,7 +71,7 @@ func (r *realDatabase) findQuickestDump() (clients.Programs, error) {
 }
 
 // checkDumpCanFinish spares people the wait for a dump whose round trips alone exceed the time of the rehearsal.
-func (r *rehearsalRun) checkDumpCanFinish(ctx context.Context) error {
+func (r *rehearsal) checkDumpCanFinish(ctx context.Context) error {
 	programs, err := r.real.findQuickestDump()
 	if err != nil {
 		return err
@@ -83,7 +83,7 @@ func (r *rehearsalRun) checkDumpCanFinish(ctx context.Context) error {
 			roundTrips++
 		}
 	}
-	if r.trace.dump != nil || roundTrips*longestRoundTrip < r.timeout {
+	if r.dump != nil || roundTrips*longestRoundTrip < r.timeout {
 		return nil
 	}
 
@@ -102,20 +102,30 @@ func newSlowDumpGap(timeout time.Duration) *gap.Gap {
 }
 
 // dumpSchema dumps the schema of the real database, without rows. It waits for a lock only briefly.
-func dumpSchema(ctx context.Context, o Options, r *realDatabase, application string) ([]byte, error) {
-	programs, err := r.findQuickestDump()
+func (r *rehearsal) dumpSchema(ctx context.Context) ([]byte, error) {
+	if r.dump != nil {
+		return r.dump, nil
+	}
+	programs, err := r.real.findQuickestDump()
 	if err != nil {
 		return nil, err
 	}
 	out := &limitedBuffer{remaining: maxSchemaBytes}
 	err = clients.Run(ctx, clients.Command{
-		Path: programs.DumpPath, URL: o.URL, ApplicationName: application, Stdout: out,
-		OmitSettings: !connect.AcceptsStartupSettings(r.Conn),
+		Path:            programs.DumpPath,
+		URL:             r.options.URL,
+		ApplicationName: r.applicationName(),
+		Stdout:          out,
+		OmitSettings:    !connect.AcceptsStartupSettings(r.real.Conn),
 		Args: []string{
 			"--schema-only", "--format=custom", "--compress=0", "--no-owner", "--no-privileges", "--no-security-labels",
 			"--no-subscriptions", "--no-tablespaces", "--lock-wait-timeout=" + milliseconds(lockTimeout),
 		},
 	})
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return nil, newSlowDumpGap(r.timeout)
+	}
+
 	hint := ""
 	if failed, ok := errors.AsType[*clients.Failure](err); ok {
 		hint = "pg_dump says: " + ops.RedactedExcerpt(failed.FirstErrorOrLastLine())
@@ -148,6 +158,11 @@ type missingObjects struct {
 	gaps     []probe.Gap
 	defaults []string // that were dropped; for example "default public.orders.note"
 
+	tablesWithTriggers []string // only read if some tables lack their rows
+
+	hasAllRights  bool // all objects have the owners and privileges of the real database
+	hasSameSchema bool // as the real database, except for missing extensions
+
 	neededTables []string // only the real ones have rows, and a failed statement needed these; without their schema
 }
 
@@ -178,52 +193,54 @@ func (m *missingObjects) describe() (descriptions []string) {
 }
 
 // restoreSchema restores the schema into the scratch database in few round trips. It adds objects that cannot be created
-// there to r.missing, and continues.
-func (r *rehearsalRun) restoreSchema(ctx context.Context, scratch *scratchDatabase, waitForDump func() ([]byte, error)) (err error) {
-	if r.smallTables == nil { // otherwise readUseCounters needs a single session
-		r.helperConn, err = r.openHelperSession(ctx, scratch)
+// there to db.missing, and continues.
+func (s schemaSite) restoreSchema(
+	ctx context.Context, db *scratchCopy, waitForDump func() ([]byte, error),
+) (err error) {
+	if s.smallTables == nil { // otherwise readUseCounters needs a single session
+		err = db.openHelperSession(ctx)
 	}
 	if err == nil {
-		err = r.checkDumpCanFinish(ctx)
+		err = s.job.checkDumpCanFinish(ctx)
 	}
 	if err != nil {
 		return err
 	}
 
-	r.trace.dump, err = waitForDump()
+	dumped, err := waitForDump()
 	if err != nil {
-		r.hasNoDump = true
 		return err
 	}
-	dump, err := archive.Open(bytes.NewReader(r.trace.dump))
+	s.job.dump = dumped
+	dump, err := archive.Open(bytes.NewReader(dumped))
 	if err != nil || !dump.IsKnownFormat {
 		return &ops.Error{Message: "dbbot cannot read the format of this pg_dump.", Hint: "Upgrade dbbot.", Cause: err}
 	}
 
 	entries := ops.Filter(dump.Entries, func(e *archive.Entry) bool {
 		existsAlready := e.Kind == "SCHEMA" &&
-			(e.Name == "public" || slices.Contains(r.scratchServer.existingSchemas, e.Name))
+			(e.Name == "public" || slices.Contains(db.server.existingSchemas, e.Name))
 		return e.CreateSQL != "" && !existsAlready && !e.IsOfSessionOrDatabase()
 	})
 	isMaterializedView := func(e *archive.Entry) bool { return strings.Contains(e.CreateSQL, "MATERIALIZED VIEW") }
-	r.hasNoViewsToFill = !slices.ContainsFunc(entries, isMaterializedView)
+	db.hasNoViewsToFill = !slices.ContainsFunc(entries, isMaterializedView)
 
-	r.replaceExtensionEntries(entries)
+	s.job.real.replaceExtensionEntries(entries)
 
-	settings := &archive.Entry{Kind: settingsKind, CreateSQL: r.settingsSQL() + "; " + dump.LoadSettingsSQL()}
-	reset := &archive.Entry{Kind: settingsKind, CreateSQL: "RESET ALL; " + r.settingsSQL()}
+	settings := &archive.Entry{Kind: settingsKind, CreateSQL: db.settingsSQL() + "; " + dump.LoadSettingsSQL()}
+	reset := &archive.Entry{Kind: settingsKind, CreateSQL: "RESET ALL; " + db.settingsSQL()}
 	entries = slices.Insert(entries, 0, settings)
-	if r.smallTables != nil {
-		return r.restoreWithSmallTables(ctx, r.conn, entries, reset)
+	if s.smallTables != nil {
+		return s.restoreWithSmallTables(ctx, db, entries, reset)
 	}
-	return r.restoreEntries(ctx, r.helperConn, append(entries, reset))
+	return db.missing.restoreEntries(ctx, db.helperConn, append(entries, reset))
 }
 
 // settingsKind marks dbbot's own entries with settings, which share their round trip with the others and must succeed.
 const settingsKind = "DBBOT SETTINGS"
 
-// restoreEntries adds the entries that PostgreSQL refuses to r.missing. Only reverses need the comments.
-func (r *rehearsalRun) restoreEntries(ctx context.Context, conn *pgx.Conn, entries []*archive.Entry) error {
+// restoreEntries adds the entries that PostgreSQL refuses to m. Only reverses need the comments.
+func (m *missingObjects) restoreEntries(ctx context.Context, conn *pgx.Conn, entries []*archive.Entry) error {
 	buildSQL := func(e *archive.Entry) string { return e.AccessMethodSQL() + e.CreateSQL }
 
 	return archive.Load(ctx, conn, entries, buildSQL, func(e *archive.Entry, failure error) error {
@@ -231,7 +248,7 @@ func (r *rehearsalRun) restoreEntries(ctx context.Context, conn *pgx.Conn, entri
 			return failure
 		}
 		if refusal, isRefused := errors.AsType[*pgconn.PgError](failure); isRefused && e.Kind != "COMMENT" {
-			r.missing.addEntry(e, refusal)
+			m.addEntry(e, refusal)
 		}
 		return nil
 	})

@@ -4,14 +4,12 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
@@ -30,13 +28,6 @@ const (
 	orphanRemovalTimeout = time.Minute
 )
 
-type scratchDatabase struct {
-	adminConn      *pgx.Conn       // to another database of the server; holds the lock that shows that the rehearsal lives
-	connectOptions connect.Options // of adminConn
-	name           string
-	missingLocale  string // of the real database, if this one has another
-}
-
 func newID() string { return strings.ToLower(rand.Text()[:12]) }
 
 // databaseComment explains the database to people who find it.
@@ -45,53 +36,27 @@ func databaseComment(o Options, now time.Time) string {
 		ops.PrintableName(o.Alias), now.UTC().Format("2006-01-02 15:04 UTC"))
 }
 
-// lockNameAndDropOrphans takes the lock that shows that the rehearsal lives. It only logs errors about orphans.
-func (r *rehearsalRun) lockNameAndDropOrphans(ctx context.Context, scratch *scratchDatabase) error {
-	var isLocked bool
-	var orphans []OrphanedDatabase
-	var batch pgx.Batch
-	batch.Queue(scratchdb.OwnerLockSQL("pg_advisory_lock", scratch.name)).Exec(func(pgconn.CommandTag) error {
-		isLocked = true
-		return nil
-	})
-	queueOrphanedDatabases(&batch, &orphans)
-
-	err := scratch.adminConn.SendBatch(ctx, &batch).Close()
-	if !isLocked {
-		return err
+// create makes the database as a copy of the template, or, without one, empty with the encoding and locale of the real
+// one. It returns the locale that the server lacks, or "". The caller has locked the name.
+func (s *scratchServer) create(ctx context.Context, o Options, locale scratchdb.Locale) (missing string, err error) {
+	name := connect.QuoteIdent(s.database)
+	if s.templateDatabase != "" {
+		_, err = s.adminConn.Exec(ctx, "CREATE DATABASE "+name+" TEMPLATE "+connect.QuoteIdent(s.templateDatabase))
+	} else if missing, err = scratchdb.CreateEmpty(ctx, s.adminConn, s.database, "", locale); missing != "" {
+		missing = cmp.Or(locale.Locale, locale.Collation)
 	}
-	_, dropErr := dropUnusedOrphans(ctx, scratch.adminConn, orphans)
-	r.rehearser.logRemainingOrphans(r.options, errors.Join(err, dropErr))
-	return nil
-}
-
-// create creates the database as a copy of template, or, without template, as an empty one with the encoding and locale
-// of the real one. The caller has locked its name.
-func (s *scratchDatabase) create(ctx context.Context, o Options, realLocale scratchdb.Locale, template string) error {
-	err := s.createDatabase(ctx, realLocale, template)
 	if err != nil {
-		return err
+		return "", err
 	}
-	name := connect.QuoteIdent(s.name)
-	_, err = s.adminConn.Exec(ctx, "COMMENT ON DATABASE "+name+" IS "+ops.QuoteLiteral(databaseComment(o, time.Now()))+
-		"; REVOKE ALL ON DATABASE "+name+" FROM PUBLIC", pgx.QueryExecModeSimpleProtocol)
-	return err
-}
 
-func (s *scratchDatabase) createDatabase(ctx context.Context, realLocale scratchdb.Locale, template string) error {
-	if template != "" {
-		_, err := s.adminConn.Exec(ctx, "CREATE DATABASE "+connect.QuoteIdent(s.name)+" TEMPLATE "+connect.QuoteIdent(template))
-		return err
-	}
-	substitute, err := scratchdb.CreateEmpty(ctx, s.adminConn, s.name, "", realLocale)
-	if substitute != "" {
-		s.missingLocale = cmp.Or(realLocale.Locale, realLocale.Collation)
-	}
-	return err
+	comment := "COMMENT ON DATABASE " + name + " IS " + ops.QuoteLiteral(databaseComment(o, time.Now()))
+	sql := comment + "; REVOKE ALL ON DATABASE " + name + " FROM PUBLIC"
+	_, err = s.adminConn.Exec(ctx, sql, pgx.QueryExecModeSimpleProtocol)
+	return missing, err
 }
 
 // dropWithRetries drops the database. It retries after a refusal, for example because a session has not ended yet.
-func (s *scratchDatabase) dropWithRetries(ctx context.Context) error {
+func (s *scratchServer) dropWithRetries(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), removeTimeout)
 	defer cancel()
 	defer func() { connect.Close(s.adminConn) }()
@@ -104,7 +69,7 @@ func (s *scratchDatabase) dropWithRetries(ctx context.Context) error {
 }
 
 // drop tries once to drop the database, over a new connection if the old one is closed.
-func (s *scratchDatabase) drop(ctx context.Context) error {
+func (s *scratchServer) drop(ctx context.Context) error {
 	if s.adminConn.IsClosed() {
 		conn, err := connect.Open(ctx, withDatabase(s.connectOptions, s.connectOptions.Database))
 		if err != nil {
@@ -112,7 +77,7 @@ func (s *scratchDatabase) drop(ctx context.Context) error {
 		}
 		s.adminConn = conn
 	}
-	_, err := s.adminConn.Exec(ctx, scratchdb.DropSQL(s.name))
+	_, err := s.adminConn.Exec(ctx, scratchdb.DropSQL(s.database))
 	return err
 }
 
@@ -170,178 +135,3 @@ func milliseconds(d time.Duration) string { return strconv.FormatInt(d.Milliseco
 // of the server.
 const canActBeyondSQL = `(rolsuper OR EXISTS (SELECT FROM pg_roles strong WHERE pg_has_role(me.oid, strong.oid, 'MEMBER')
 	AND (strong.rolsuper OR strong.rolname IN ('pg_execute_server_program', 'pg_write_server_files', 'pg_read_server_files'))))`
-
-// switchToRealRoleIfPossible lets the role of the real migrations work in the scratch database if another role has created that. If
-// this is impossible, or if the real role can act outside of a scratch database, the files run as the role that created
-// it.
-func (r *rehearsalRun) switchToRealRoleIfPossible(ctx context.Context, scratch *scratchDatabase) {
-	if r.scratchServer.isTemporary {
-		r.usesOtherRole = r.real.canActBeyond
-		return
-	}
-
-	creator := r.scratchServer.adminConn.Config().User
-	r.usesOtherRole = r.scratchServer.isRealServer && creator != r.real.role
-	if !r.usesOtherRole || r.real.canActBeyond || r.scratchServer.templateDatabase != "" {
-		return
-	}
-	role := connect.QuoteIdent(r.real.role)
-	_, err := r.scratchServer.adminConn.Exec(ctx, "GRANT ALL ON DATABASE "+connect.QuoteIdent(scratch.name)+" TO "+role)
-	if err != nil {
-		return
-	}
-	conn, err := connect.Open(ctx, withDatabase(r.scratchServer.connectOptions, scratch.name))
-	if err != nil {
-		return
-	}
-	defer connect.Close(conn)
-	if _, err := conn.Exec(ctx, "GRANT ALL ON SCHEMA public TO "+role+" WITH GRANT OPTION"); err != nil {
-		return
-	}
-	realRoleOptions := withDatabase(r.options.realServerOptions(r.applicationName()), scratch.name)
-	realRoleConn, err := connect.Open(ctx, realRoleOptions)
-	if err != nil {
-		return
-	}
-	connect.Close(realRoleConn)
-	r.scratchServer.connectOptions = realRoleOptions
-	r.usesOtherRole = false
-	r.actsAsOwner = r.real.isRoleOfOwner
-	r.tryTransferDatabase(ctx, scratch)
-}
-
-// tryTransferDatabase makes the role of the real migrations the owner of the scratch database, which it needs to act for
-// the application's roles. The creator must remain able to drop the database, so it must have that role's privileges.
-func (r *rehearsalRun) tryTransferDatabase(ctx context.Context, scratch *scratchDatabase) {
-	var inheritsRole bool
-	err := scratch.adminConn.QueryRow(ctx, "SELECT pg_catalog.pg_has_role($1, 'USAGE')", r.real.role).Scan(&inheritsRole)
-	if err == nil && inheritsRole { // after an error, the comparison names the roles that it could not try
-		_, _ = scratch.adminConn.Exec(ctx, "ALTER DATABASE "+connect.QuoteIdent(scratch.name)+" OWNER TO "+connect.QuoteIdent(r.real.role))
-	}
-}
-
-// OrphanedDatabase is a scratch database whose process has ended.
-type OrphanedDatabase scratchdb.OrphanedDatabase
-
-func (o OrphanedDatabase) String() string {
-	text := o.Name
-	if purpose, _, ok := strings.Cut(o.Comment, ". It may be dropped"); ok {
-		text += " (" + purpose + ")"
-	}
-	if o.Sessions > 0 {
-		text += ", used by " + ops.FormatCount(o.Sessions, "session")
-	}
-	return text
-}
-
-// findOrphanedDatabases finds orphaned scratch databases by name and comment.
-func findOrphanedDatabases(ctx context.Context, c *pgx.Conn) (orphaned []OrphanedDatabase, err error) {
-	var batch pgx.Batch
-	queueOrphanedDatabases(&batch, &orphaned)
-	err = c.SendBatch(ctx, &batch).Close()
-	return orphaned, err
-}
-
-func queueOrphanedDatabases(batch *pgx.Batch, orphaned *[]OrphanedDatabase) {
-	sql := scratchdb.BuildOrphanedSQL("starts_with(datname::text, '" + scratchPrefix + "')")
-	batch.Queue(sql).Query(func(rows pgx.Rows) error {
-		databases, err := pgx.CollectRows(rows, pgx.RowToStructByPos[OrphanedDatabase])
-		for _, database := range databases {
-			if database.Comment == "" || strings.HasPrefix(database.Comment, "dbbot rehearsal") {
-				database.Name = ops.PrintableName(database.Name)
-				database.Comment = ops.RedactedExcerpt(database.Comment)
-				*orphaned = append(*orphaned, database)
-			}
-		}
-		return err
-	})
-}
-
-// dropUnusedOrphans drops the orphaned databases that no session uses, and returns the others. It leaves those of other
-// roles to the configuration that has created them.
-func dropUnusedOrphans(
-	ctx context.Context, c *pgx.Conn, orphans []OrphanedDatabase,
-) (used []OrphanedDatabase, err error) {
-	for _, database := range orphans {
-		if database.Sessions > 0 {
-			used = append(used, database)
-			continue
-		}
-
-		_, dropErr := c.Exec(ctx, scratchdb.DropSQL(database.Name))
-		if dropErr != nil && !belongsToOtherRole(ctx, c, database.Name) {
-			err = errors.Join(err, fmt.Errorf("%s: %w", database.Name, dropErr))
-		}
-	}
-	return used, err
-}
-
-// belongsToOtherRole is false if the server does not say.
-func belongsToOtherRole(ctx context.Context, c *pgx.Conn, database string) bool {
-	const sql = "SELECT pg_catalog.pg_has_role(datdba, 'USAGE') FROM pg_catalog.pg_database WHERE datname = $1"
-	var isOwn bool
-	err := c.QueryRow(ctx, sql, database).Scan(&isOwn)
-	return err == nil && !isOwn
-}
-
-// RemoveOrphanedDatabases returns an error if a scratch database of a dead process stays. It waits for the sessions of
-// that process, which can outlast a quick restart.
-func RemoveOrphanedDatabases(ctx context.Context, o Options) error {
-	ctx, cancel := context.WithTimeout(ctx, orphanRemovalTimeout)
-	defer cancel()
-
-	options := o.scratchServerOptions("dbbot rehearsals")
-	options.DedicatedSession = false // it takes no lock
-	options.Settings = nil           // they could stay in a session of a pooler
-	conn, err := connect.Open(ctx, options)
-	if err != nil {
-		return err
-	}
-	defer connect.Close(conn)
-
-	for {
-		orphans, findErr := findOrphanedDatabases(ctx, conn)
-		used, dropErr := dropUnusedOrphans(ctx, conn, orphans)
-		if err := errors.Join(findErr, dropErr); err != nil || len(used) == 0 {
-			return ensureMessage(err, "The scratch databases of rehearsals could not be removed.", "See dbbot's log.")
-		}
-		if !ops.Sleep(ctx, time.Second) {
-			return &ops.Error{Message: used[0].Name + " is still in use.", Hint: "End its sessions."}
-		}
-	}
-}
-
-// logRemainingOrphans does nothing without an error.
-func (r *Rehearser) logRemainingOrphans(o Options, err error) {
-	if err != nil {
-		r.log.Warn("rehearsal: a scratch database of an earlier one stays", "database", o.Alias, "cause", ops.Redact(err.Error()))
-	}
-}
-
-// FindAndDropOrphanedDatabases returns the scratch databases on the server for rehearsals whose process has ended. In the background it
-// drops those that no session uses.
-func (r *Rehearser) FindAndDropOrphanedDatabases(ctx context.Context, o Options) ([]OrphanedDatabase, error) {
-	if o.AvoidsLiveServer {
-		return nil, nil
-	}
-
-	c, err := connect.Open(ctx, o.scratchServerOptions("dbbot rehearsals"))
-	if err != nil {
-		return nil, err
-	}
-	databases, err := findOrphanedDatabases(ctx, c)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if err != nil || len(databases) == 0 || r.lifetime.Err() != nil {
-		connect.Close(c)
-		return databases, err
-	}
-	r.running.Go(func() {
-		defer connect.Close(c)
-		ctx, cancel := context.WithTimeout(r.lifetime, removeTimeout)
-		defer cancel()
-		_, err := dropUnusedOrphans(ctx, c, databases)
-		r.logRemainingOrphans(o, err)
-	})
-	return databases, nil
-}

@@ -91,47 +91,59 @@ func readRealDatabase(ctx context.Context, live *apply.Conn) (*realDatabase, err
 	return r, ensureMessage(r.SendBatch(ctx, &batch).Close(), "The schema of the database could not be read.", "")
 }
 
+// scratchServer is the session that creates, measures and drops one scratch database.
 type scratchServer struct {
-	connectOptions   connect.Options // for the session in which the files run
-	adminConn        *pgx.Conn       // creates and drops the scratch database; connected to another database
-	version          int
-	isRealServer     bool
-	templateDatabase string // the database that is copied with its rows; if empty, the scratch database gets the schema without rows
-	noRowsReason     string // why existing rows are not copied
+	adminConn      *pgx.Conn       // holds the lock that shows that the rehearsal lives
+	connectOptions connect.Options // of adminConn
+	place          Place
+	version        int
+	database       string // the name of the scratch database
 
-	isTemporary     bool     // dbbot has started it for this rehearsal
-	existingSchemas []string // that each new database has besides public
+	templateDatabase string   // is copied with its rows; if empty, the scratch database gets a dump of the schema
+	noRowsReason     string   // why existing rows are not copied, for people
+	existingSchemas  []string // that each new database has besides public
 }
 
 // hasRealRoles is false for a separate server, which has at most roles with the same names.
-func (s *scratchServer) hasRealRoles() bool { return s.isRealServer || s.isTemporary }
+func (s *scratchServer) hasRealRoles() bool { return s.place != SeparateServer }
 
 // maxCopiedBytes limits the size of a database that is copied. Copying 1 GB takes about 5 s.
 const maxCopiedBytes = 1 << 30
 
-// openScratchServer connects to the server for rehearsals, and refuses one on which a rehearsal could harm the real
-// database. It returns an *ops.Error.
-func openScratchServer(ctx context.Context, o Options, r *realDatabase, application string) (*scratchServer, error) {
-	p := &scratchServer{connectOptions: o.scratchServerOptions(application)}
-	options := p.connectOptions
-	if options.URL == o.URL {
-		options.SecondSession = r.Conn
-	} else if err := o.realServerOptions(application).RequireDedicatedSession(ctx, r.Conn); err != nil { // pg_dump needs one
-		return nil, err
-	}
-
-	var err error
-	p.adminConn, err = connect.Open(ctx, options)
+// connectServer opens a session on a server, and finds out whether that is the live one. It closes the session unless
+// check accepts the server.
+func (r *rehearsal) connectServer(
+	ctx context.Context, options connect.Options, check func(*scratchServer, serverInfo) error,
+) (*scratchServer, error) {
+	conn, err := connect.Open(ctx, options)
 	if err != nil {
 		return nil, err
 	}
-	if err := p.checkSafetyAndChooseTemplate(ctx, o, r); err != nil {
-		connect.Close(p.adminConn)
+	options.SecondSession = nil
+	server := &scratchServer{adminConn: conn, connectOptions: options}
+
+	var info serverInfo
+	err = conn.QueryRow(ctx, serverInfoSQL).Scan(
+		&info.canCreateDatabases, &info.canActBeyond, &info.isReplica, &server.version, &info.database, &info.bytes)
+	isLive := options.URL == r.options.URL
+	if err == nil && !isLive {
+		isLive, err = r.real.isSameServer(ctx, conn)
+	}
+	if isLive {
+		server.place = LiveServer
+	}
+
+	if err = serverReadError(err); err == nil {
+		err = check(server, info)
+	}
+	if err != nil {
+		connect.Close(server.adminConn)
 		return nil, err
 	}
-	return p, nil
+	return server, nil
 }
 
+// serverInfo is a row of serverInfoSQL.
 type serverInfo struct {
 	database           string
 	bytes              int64
@@ -140,36 +152,16 @@ type serverInfo struct {
 	isReplica          bool
 }
 
-// readInfo reads the properties of the server, and whether it is the real one.
-func (s *scratchServer) readInfo(ctx context.Context, o Options, r *realDatabase) (info serverInfo, err error) {
-	err = s.adminConn.QueryRow(ctx, `SELECT rolcreatedb OR rolsuper, `+canActBeyondSQL+`,
-		pg_is_in_recovery(), current_setting('server_version_num')::int, current_database()::text, pg_database_size(current_database())
-		FROM pg_roles me WHERE rolname = current_user`,
-	).Scan(&info.canCreateDatabases, &info.canActBeyond, &info.isReplica, &s.version, &info.database, &info.bytes)
-	s.isRealServer = s.connectOptions.URL == o.URL
-	if err == nil && !s.isRealServer {
-		s.isRealServer, err = r.isSameServer(ctx, s.adminConn)
-	}
-	if err != nil {
-		err = serverReadError(err)
-	}
-	return info, err
-}
+const serverInfoSQL = `SELECT rolcreatedb OR rolsuper, ` + canActBeyondSQL + `, pg_is_in_recovery(),
+		current_setting('server_version_num')::int, current_database()::text, pg_database_size(current_database())
+	FROM pg_roles me WHERE rolname = current_user`
 
-// checkSafetyAndChooseTemplate checks that rehearsals are safe on the server, and decides whether its database can be copied.
-func (s *scratchServer) checkSafetyAndChooseTemplate(ctx context.Context, o Options, r *realDatabase) error {
-	info, err := s.readInfo(ctx, o, r)
-	if err == nil {
-		err = s.checkCanRehearseSafely(o, r, info)
-	}
-	if err != nil {
-		return err
-	}
-	if o.ScratchServerURL == "" || s.isRealServer || o.OmitsScratchRows {
-		return nil
-	}
-	schema, err := readSchemaAndClearSearchPath(ctx, s.adminConn)
-	switch {
+// chooseTemplate decides whether the database of rehearsal_url can be copied with its rows.
+func (s *scratchServer) chooseTemplate(ctx context.Context, r *realDatabase, info serverInfo) error {
+	var batch pgx.Batch
+	batch.Queue(clearSearchPathSQL)
+	schema := snapshot.QueueRead(&batch)
+	switch err := s.adminConn.SendBatch(ctx, &batch).Close(); {
 	case err != nil:
 		return serverReadError(err)
 	case schema.Fingerprint(nil) != r.schema.Fingerprint(nil): // not a branch of the real database, or an outdated one
@@ -187,11 +179,11 @@ func (s *scratchServer) checkCanRehearseSafely(o Options, r *realDatabase, info 
 	name, role := ops.PrintableName(o.Alias), connect.QuoteIdent(s.adminConn.Config().User)
 	const otherServerHint = "Set rehearsal_url to another server or a branch."
 	switch {
-	case s.isRealServer && o.ScratchServerURL != "" && info.database == r.database:
+	case s.place == LiveServer && o.ScratchServerURL != "" && info.database == r.database:
 		return &ops.Error{Message: "rehearsal_url is " + name + " itself.", Hint: otherServerHint}
-	case s.isRealServer && o.AvoidsLiveServer:
+	case s.place == LiveServer && o.AvoidsLiveServer:
 		return &ops.Error{Message: "rehearsal_url is on the server of " + name + ".", Hint: otherServerHint}
-	case s.isRealServer && info.canActBeyond:
+	case s.place == LiveServer && info.canActBeyond:
 		return &ops.Error{
 			Message: "dbbot does not rehearse on the server of " + name + " as " + ops.PrintableName(role) +
 				", because this role can act outside a scratch database.",
@@ -264,18 +256,13 @@ func serverReadError(err error) error {
 	return ensureMessage(err, "The rehearsal server did not answer.", "See dbbot's log.")
 }
 
-// describeCopy says where the scratch database is, and whether it has the rows of a template.
-func (s *scratchServer) describeCopy() Copy {
-	c := Copy{Server: "the server " + ops.PrintableName(s.adminConn.Config().Host), Version: s.version}
-	if s.isRealServer {
-		c.Place = LiveServer
-		c.Server = "the same server"
-	} else if s.isTemporary {
-		c.Place = TemporaryServer
-		c.Server = "a temporary server"
+// describe says for people where the scratch database is.
+func (s *scratchServer) describe() string {
+	switch s.place {
+	case LiveServer:
+		return "the same server"
+	case TemporaryServer:
+		return "a temporary server"
 	}
-	if s.templateDatabase != "" {
-		c.Rows = AllRows
-	}
-	return c
+	return "the server " + ops.PrintableName(s.adminConn.Config().Host)
 }

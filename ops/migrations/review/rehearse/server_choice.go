@@ -48,7 +48,7 @@ func (r *Rehearser) ChooseServer(ctx context.Context, o Options) (choice scratch
 	}
 	defer live.Close()
 
-	run := &rehearsalRun{rehearser: r, options: o, id: newID()}
+	run := r.newRehearsal(o, nil, rehearsalTimeout)
 	if run.real, err = readRealDatabase(ctx, live); err != nil {
 		return choice, err
 	}
@@ -65,13 +65,13 @@ func (r *Rehearser) ChooseServer(ctx context.Context, o Options) (choice scratch
 }
 
 // useChosenServer calls work with the server for this rehearsal. It explains why that server was not ready.
-func (r *rehearsalRun) useChosenServer(
+func (r *rehearsal) useChosenServer(
 	ctx context.Context, need scratchserver.Need, work func(context.Context, scratchserver.Choice) error,
 ) error {
 	err := r.rehearser.Machine.Use(ctx, need, work)
 	switch {
 	case errors.Is(err, scratchserver.ErrBusy):
-		return r.recordRefusal(errNoSlot)
+		return errNoSlot
 	case errors.Is(err, scratchserver.ErrDiskFull):
 		return gap.New(gap.DiskFull)
 	}
@@ -79,7 +79,7 @@ func (r *rehearsalRun) useChosenServer(
 }
 
 // readNeedOnce asks the real database what a server needs for the files.
-func (r *rehearsalRun) readNeedOnce(ctx context.Context) (scratchserver.Need, error) {
+func (r *rehearsal) readNeedOnce(ctx context.Context) (scratchserver.Need, error) {
 	if r.real.need != nil {
 		return *r.real.need, nil
 	}
@@ -101,7 +101,7 @@ func (r *rehearsalRun) readNeedOnce(ctx context.Context) (scratchserver.Need, er
 }
 
 // hasSeparateServer asks the server of restore_url if its address differs, because a server can have several.
-func (r *rehearsalRun) hasSeparateServer(ctx context.Context) (bool, error) {
+func (r *rehearsal) hasSeparateServer(ctx context.Context) (bool, error) {
 	o := r.options
 	if o.ScratchServerURL != "" || r.rehearser.Machine == nil || o.SameServerURL == "" || o.IsSameServerCertain {
 		return o.ScratchServerURL != "", nil
@@ -118,7 +118,7 @@ func (r *rehearsalRun) hasSeparateServer(ctx context.Context) (bool, error) {
 }
 
 // readNeededObjects needs one round trip.
-func (r *rehearsalRun) readNeededObjects(ctx context.Context, need *scratchserver.Need) error {
+func (r *rehearsal) readNeededObjects(ctx context.Context, need *scratchserver.Need) error {
 	words := listWords(r.steps)
 	extensionsSQL := strings.ReplaceAll(neededExtensionsSQL, "{schemas}", ownership.SchemasSQL)
 
@@ -188,56 +188,20 @@ func listWords(steps []lint.ParsedStep) []string {
 	return slices.AppendSeq([]string{}, maps.Keys(words))
 }
 
-// listUnusedExtensions returns those whose absence from a temporary server changes nothing.
-func (r *rehearsalRun) listUnusedExtensions() (names []string) {
-	if !r.scratchServer.isTemporary {
-		return nil
-	}
-
-	for _, e := range r.real.need.Extensions {
-		if !e.IsRequired {
-			names = append(names, e.Name)
-		}
-	}
-	return names
-}
-
-// openChosenServer returns an *ops.Error.
-func (r *rehearsalRun) openChosenServer(ctx context.Context, choice scratchserver.Choice) (*scratchServer, error) {
-	obstacle := choice.Obstacle
-	switch {
-	case choice.Kind == scratchserver.Temporary:
-		return r.openTemporaryServer(ctx, choice)
-	case obstacle != nil && r.options.AvoidsLiveServer:
-		return nil, explainMissingServer(choice)
-	}
-
-	server, err := openScratchServer(ctx, r.options, r.real, r.applicationName())
-	if refusal, isRefused := errors.AsType[*ops.Error](err); isRefused && obstacle != nil && !obstacle.IsTurnedOff {
-		message := strings.TrimSpace(obstacle.Message+" "+obstacle.Hint) + " " + refusal.Message
-		return nil, &ops.Error{Message: message, Hint: refusal.Hint, Cause: refusal.Cause}
-	}
-	return server, err
-}
-
-func (r *rehearsalRun) openTemporaryServer(ctx context.Context, choice scratchserver.Choice) (*scratchServer, error) {
-	if r.trace.dump == nil { // pg_dump needs a session of its own
-		err := r.options.realServerOptions(r.applicationName()).RequireDedicatedSession(ctx, r.real.Conn)
-		if err != nil {
-			return nil, err
-		}
-	}
-
-	options := r.options.scratchServerOptions(r.applicationName())
-	options.URL, options.URLSetting, options.DedicatedSession = choice.URL, "", false
+// openTemporaryServer needs no checks, because dbbot has started that server.
+func openTemporaryServer(
+	ctx context.Context, options connect.Options, choice scratchserver.Choice,
+) (*scratchServer, error) {
+	options.URL = choice.URL
+	options.URLSetting = ""
+	options.DedicatedSession = false
 	conn, err := connect.Open(ctx, options)
 	if err != nil {
 		return nil, err
 	}
 
-	server := &scratchServer{
-		connectOptions: options, adminConn: conn, isTemporary: true, existingSchemas: choice.Schemas,
-	}
+	server := &scratchServer{adminConn: conn, connectOptions: options, place: TemporaryServer}
+	server.existingSchemas = choice.Schemas
 	err = conn.QueryRow(ctx, "SELECT current_setting('server_version_num')::int").Scan(&server.version)
 	if err != nil {
 		connect.Close(conn)

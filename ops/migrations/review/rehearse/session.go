@@ -14,37 +14,37 @@ import (
 )
 
 // sessionSettings returns the settings of the session in which the files run.
-func (r *rehearsalRun) sessionSettings() map[string]string {
-	searchPath := r.real.currentSchemas
-	if r.scratchServer.hasRealRoles() && !r.usesOtherRole {
-		searchPath = r.real.searchPath // It may contain "$user", which SET ROLE changes.
+func (s *scratchCopy) sessionSettings() map[string]string {
+	searchPath := s.job.real.currentSchemas
+	if s.server.hasRealRoles() && !s.usesOtherRole {
+		searchPath = s.job.real.searchPath // It may contain "$user", which SET ROLE changes.
 	}
 	settings := map[string]string{
 		"search_path":                         searchPath,
-		"TimeZone":                            r.real.timeZone,
+		"TimeZone":                            s.job.real.timeZone,
 		"standard_conforming_strings":         "on",
 		"default_transaction_isolation":       "read committed",
 		"synchronous_commit":                  "off",
 		"lock_timeout":                        milliseconds(lockTimeout),
-		"statement_timeout":                   milliseconds(r.timeout),
+		"statement_timeout":                   milliseconds(s.job.timeout),
 		"idle_in_transaction_session_timeout": milliseconds(idleTimeout),
 		"client_connection_check_interval":    "1000",
 	}
-	if bytes, isCopied := r.chooseMaintenanceBytes(); isCopied {
+	if bytes, isCopied := s.chooseMaintenanceBytes(); isCopied {
 		settings["maintenance_work_mem"] = strconv.FormatInt(bytes>>10, 10)
 	}
-	if r.actsAsOwner {
-		settings["role"] = r.real.role
+	if s.actsAsOwner {
+		settings["role"] = s.job.real.role
 	}
 	return settings
 }
 
 // listSettingStatements repeats the settings of the session, and limits its temporary files if the role may.
-func (r *rehearsalRun) listSettingStatements() []string {
-	return []string{connect.SessionSettingsSQL(r.sessionSettings()), r.limitTempFilesSQL()}
+func (s *scratchCopy) listSettingStatements() []string {
+	return []string{connect.SessionSettingsSQL(s.sessionSettings()), s.limitTempFilesSQL()}
 }
 
-func (r *rehearsalRun) settingsSQL() string { return strings.Join(r.listSettingStatements(), "; ") }
+func (s *scratchCopy) settingsSQL() string { return strings.Join(s.listSettingStatements(), "; ") }
 
 // discardStatements remove what a file left in the session. Unlike DISCARD ALL, they can run in a transaction.
 var discardStatements = []string{
@@ -67,21 +67,24 @@ func queueReset(batch *pgx.Batch, settings []string) {
 	}
 }
 
-func (r *rehearsalRun) openSession(ctx context.Context, scratch *scratchDatabase) (*pgx.Conn, error) {
-	return openScratchSession(ctx, r.buildSessionOptions(scratch))
+// openSession opens the session for the files.
+func (s *scratchCopy) openSession(ctx context.Context) (err error) {
+	s.conn, err = openScratchSession(ctx, s.buildSessionOptions())
+	return err
 }
 
-// openHelperSession is openSession for a caller whose first statement is settingsSQL.
-func (r *rehearsalRun) openHelperSession(ctx context.Context, scratch *scratchDatabase) (*pgx.Conn, error) {
-	options := r.buildSessionOptions(scratch)
+// openHelperSession is for a caller whose first statement is settingsSQL.
+func (s *scratchCopy) openHelperSession(ctx context.Context) (err error) {
+	options := s.buildSessionOptions()
 	options.RepeatsSettings = true
-	return openScratchSession(ctx, options)
+	s.helperConn, err = openScratchSession(ctx, options)
+	return err
 }
 
-func (r *rehearsalRun) buildSessionOptions(scratch *scratchDatabase) connect.Options {
-	options := withDatabase(r.scratchServer.connectOptions, scratch.name)
-	options.Settings = r.sessionSettings()
-	options.OnNotice = r.countHTTPRequest
+func (s *scratchCopy) buildSessionOptions() connect.Options {
+	options := withDatabase(s.login, s.server.database)
+	options.Settings = s.sessionSettings()
+	options.OnNotice = s.countHTTPRequest
 	return options
 }
 

@@ -32,23 +32,23 @@ const (
 )
 
 // limitSize calls work, and cancels it if the scratch database grows too much. Nested calls share the outer limit.
-func (r *rehearsalRun) limitSize(ctx context.Context, work func(context.Context) error) error {
-	if r.isSizeLimited {
+func (s *scratchCopy) limitSize(ctx context.Context, work func(context.Context) error) error {
+	if s.isSizeLimited {
 		return work(ctx)
 	}
-	r.isSizeLimited = true
-	defer func() { r.isSizeLimited = false }()
+	s.isSizeLimited = true
+	defer func() { s.isSizeLimited = false }()
 
-	initialBytes, err := r.scratch.readSize(ctx)
+	initialBytes, err := s.server.readSize(ctx)
 	if err != nil {
-		return r.recordRefusal(serverReadError(err))
+		return serverReadError(err)
 	}
 
 	workCtx, cancelWork := context.WithCancelCause(ctx)
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	defer cancelWork(nil)
-	watching.Go(func() { cancelWork(r.watchSize(ctx, workCtx, initialBytes)) })
+	watching.Go(func() { cancelWork(s.watchSize(ctx, workCtx, initialBytes)) })
 
 	err = work(workCtx)
 	if err == nil {
@@ -61,23 +61,23 @@ func (r *rehearsalRun) limitSize(ctx context.Context, work func(context.Context)
 }
 
 // watchSize returns nil when workCtx ends. Its queries use ctx, because cancelling one may cost the connection.
-func (r *rehearsalRun) watchSize(ctx, workCtx context.Context, initialBytes int64) error {
-	maxGrowth := r.chooseMaxGrowth(initialBytes)
-	pause := r.rehearser.SizeCheckInterval
+func (s *scratchCopy) watchSize(ctx, workCtx context.Context, initialBytes int64) error {
+	maxGrowth := s.chooseMaxGrowth(initialBytes)
+	pause := s.job.rehearser.SizeCheckInterval
 	failureCount := 0
 
 	for ops.Sleep(workCtx, pause) {
 		startedAt := time.Now()
-		bytes, err := r.scratch.readSize(ctx)
-		pause = max(r.rehearser.SizeCheckInterval, time.Since(startedAt)) // the server looks at every file
+		bytes, err := s.server.readSize(ctx)
+		pause = max(s.job.rehearser.SizeCheckInterval, time.Since(startedAt)) // the server looks at every file
 
 		switch {
 		case err != nil && failureCount == maxFailedSizeChecks:
-			return newLimitGap(gap.UnknownGrowth, 0, r.scratchServer.isRealServer)
+			return newLimitGap(gap.UnknownGrowth, 0, s.server.place)
 		case err != nil:
 			failureCount++
 		case bytes-initialBytes > maxGrowth:
-			return newLimitGap(gap.Growth, maxGrowth, r.scratchServer.isRealServer)
+			return newLimitGap(gap.Growth, maxGrowth, s.server.place)
 		default:
 			failureCount = 0
 		}
@@ -85,47 +85,38 @@ func (r *rehearsalRun) watchSize(ctx, workCtx context.Context, initialBytes int6
 	return nil
 }
 
-func (s *scratchDatabase) readSize(ctx context.Context) (bytes int64, err error) {
-	err = s.adminConn.QueryRow(ctx, "SELECT pg_catalog.pg_database_size($1)", s.name).Scan(&bytes)
+func (s *scratchServer) readSize(ctx context.Context) (bytes int64, err error) {
+	err = s.adminConn.QueryRow(ctx, "SELECT pg_catalog.pg_database_size($1)", s.database).Scan(&bytes)
 	return bytes, err
 }
 
 // chooseMaxGrowth lets a large copy be written twice: once for a new version of each row, and once for its indexes.
-func (r *rehearsalRun) chooseMaxGrowth(initialBytes int64) int64 {
+func (s *scratchCopy) chooseMaxGrowth(initialBytes int64) int64 {
 	switch {
-	case r.smallTables != nil:
+	case s.smallTables != nil:
 		return max(maxGrowthOnLiveServer, maxCopyGrowth*initialBytes)
-	case r.scratchServer.isRealServer:
+	case s.server.place == LiveServer:
 		return max(maxGrowthOnLiveServer, 2*initialBytes)
 	}
 	return max(maxGrowthElsewhere, 2*initialBytes)
 }
 
 // newLimitGap is the error with which a limit ends a rehearsal. It says how to get a higher one.
-func newLimitGap(kind gap.Kind, limit int64, isOnLiveServer bool) *gap.Gap {
+func newLimitGap(kind gap.Kind, limit int64, place Place) *gap.Gap {
 	reached := &gap.Gap{Kind: kind, Limit: limit}
-	if isOnLiveServer {
+	if place == LiveServer {
 		reached.Next = gap.New(gap.LiveLimit)
 	}
 	return reached
 }
 
-// addUntriedFiles completes the gap of a rehearsal that has stopped early.
-func (r *rehearsalRun) addUntriedFiles(stop *gap.Gap) *gap.Gap {
-	if begunCount := len(r.trace.Steps); begunCount > 0 {
-		stop.File = r.steps[begunCount-1].Step.Migration.Name
-		stop.LaterFiles = len(r.steps) - begunCount
-	}
-	return stop
-}
-
-func (r *rehearsalRun) chooseMaxTempBytes() int64 {
+func (s *scratchCopy) chooseMaxTempBytes() int64 {
 	switch {
-	case r.isOnCopiedRows: // building an index sorts the whole table
+	case s.source.hasRealRows(): // building an index sorts the whole table
 		return maxCopiedTableBytes
-	case !r.scratchServer.isRealServer:
+	case s.server.place != LiveServer:
 		return maxGrowthElsewhere
-	case r.smallTables != nil:
+	case s.smallTables != nil:
 		return maxTempBytesOnSmallTables
 	}
 	return maxGrowthOnLiveServer
@@ -144,13 +135,13 @@ const limitTempFilesFormat = `DO $$
 	END $$`
 
 // limitTempFilesSQL never raises the limit of the live server.
-func (r *rehearsalRun) limitTempFilesSQL() string {
-	return fmt.Sprintf(limitTempFilesFormat, r.chooseMaxTempBytes()>>10, r.scratchServer.isRealServer)
+func (s *scratchCopy) limitTempFilesSQL() string {
+	return fmt.Sprintf(limitTempFilesFormat, s.chooseMaxTempBytes()>>10, s.server.place == LiveServer)
 }
 
 // checkTempFileLimit returns an error if a statement has failed at the rehearsal's limit. The server's own limit would
 // stop the real run too. PostgreSQL's message has the number of kB.
-func checkTempFileLimit(statementErr error, maxTempBytes int64, isOnLiveServer bool) error {
+func checkTempFileLimit(statementErr error, maxTempBytes int64, place Place) error {
 	refusal, isRefusal := errors.AsType[*pgconn.PgError](statementErr)
 	if !isRefusal || refusal.Code != pgerrcode.ConfigurationLimitExceeded {
 		return nil
@@ -158,5 +149,5 @@ func checkTempFileLimit(statementErr error, maxTempBytes int64, isOnLiveServer b
 	if !strings.Contains(refusal.Message, fmt.Sprint(maxTempBytes>>10)) {
 		return nil
 	}
-	return newLimitGap(gap.TempFiles, maxTempBytes, isOnLiveServer)
+	return newLimitGap(gap.TempFiles, maxTempBytes, place)
 }

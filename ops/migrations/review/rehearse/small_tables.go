@@ -30,141 +30,137 @@ const (
 	slowFilesRetryDelay = 15 * time.Minute
 )
 
-// trySmallTables completes the trace of the schema. It is optional, so its errors only go to the trace and the log.
-func (r *rehearsalRun) trySmallTables(ctx context.Context, cacheKey string) {
-	t := &r.trace
-	failsWithAnyRows := t.stoppedAt != nil && slices.Contains(schemaErrorCodes, t.stoppedAt.Code) && !t.stoppedAt.insideFunction
-	if failsWithAnyRows || t.Copy.HasRows() || t.hasRefusedStep() || (t.Failure != nil && t.Failure.Certain) {
-		return
+// smallTablesRun completes the result on the schema.
+type smallTablesRun struct {
+	job      *rehearsal
+	cacheKey string
+	record
+}
+
+// trySmallTables is optional, so its errors only go to the gaps and the log.
+func (r *rehearsal) trySmallTables(ctx context.Context, onSchema record, cacheKey string) record {
+	s := &smallTablesRun{job: r, cacheKey: cacheKey, record: onSchema}
+	stop := s.stoppedAt
+	failsWithAnyRows := stop != nil && slices.Contains(schemaErrorCodes, stop.Code) && !stop.insideFunction
+	if failsWithAnyRows || s.Copy.HasRows() || s.hasRefusedStep() || (s.Failure != nil && s.Failure.Certain) {
+		return s.record
 	}
-	if t.Failure != nil {
-		t.Failure.DependsOnRows = true
+	if s.Failure != nil {
+		s.Failure.DependsOnRows = true
 	}
 
-	if cached, _ := r.rehearser.findCachedTrace(cacheKey); time.Since(cached.timedOutAt) < slowFilesRetryDelay {
-		r.trace = cached
-		return
+	cached, _ := r.rehearser.records.find(cacheKey)
+	if time.Since(cached.timedOutAt) < slowFilesRetryDelay {
+		return cached.clone()
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, smallTablesTimeout)
 	defer cancel()
-
-	err := r.findOrRunOnSmallTables(ctx, cacheKey)
-	if err != nil {
-		r.rehearser.log.Warn("rehearsal on small tables",
-			"database", r.options.Alias, "cause", DescribeWithoutValues(err))
+	if err := s.findOrRun(ctx, cached); err != nil {
+		r.warn("rehearsal on small tables", DescribeWithoutValues(err))
 		missing := newErrorGap(gap.NotCopied, err)
 		if known, isKnown := errors.AsType[*gap.Gap](err); isKnown && known.Kind != gap.SlowDump {
 			missing = &gap.Gap{Kind: known.Kind, Limit: known.Limit} // without the advice for a rehearsal that stops
 		}
-		t.Gaps.Set(gap.Rows, missing)
+		s.Gaps.Set(gap.Rows, missing)
 	}
 
-	if t.Gaps.HasKind(gap.LongLocks) || t.Gaps.HasKind(gap.SlowFiles) {
-		t.timedOutAt = time.Now()
-		r.rehearser.cacheTrace(cacheKey, t.clone())
+	if s.Gaps.HasKind(gap.LongLocks) || s.Gaps.HasKind(gap.SlowFiles) {
+		s.timedOutAt = time.Now()
+		r.rehearser.records.store(cacheKey, s.clone())
 	}
+	return s.record
 }
 
-// findOrRunOnSmallTables uses a stored success only while its tables have the same rows.
-func (r *rehearsalRun) findOrRunOnSmallTables(ctx context.Context, cacheKey string) error {
-	keys, mayUseOthers := r.listUsedTables()
+// findOrRun uses a stored success only while its tables have the same rows.
+func (s *smallTablesRun) findOrRun(ctx context.Context, cached record) error {
+	keys, mayUseOthers := s.listUsedTables(s.job.steps)
 	if len(keys) == 0 && !mayUseOthers {
 		return nil
 	}
 
-	cached, _ := r.rehearser.findCachedTrace(cacheKey)
-	tables, err := r.selectSmallTables(ctx, slices.Concat(keys, cached.usedTables))
+	tables, err := s.job.selectSmallTables(ctx, slices.Concat(keys, cached.usedTables))
 	if err != nil {
 		return err
 	}
-	rowVersions, err := r.readRowVersions(ctx, tables)
+	rowVersions, err := s.job.readRowVersions(ctx, tables)
 	if err != nil {
 		return err
 	}
 	if cached.Copy.HasRows() && cached.rowVersions == rowVersions && len(tables.omitted) == 0 {
-		r.trace = cached
+		s.record = cached.clone()
 		return nil
 	}
 
 	if len(tables.listFilled()) == 0 && !mayUseOthers {
-		r.trace.Gaps.Set(gap.Rows, tables.findOmitted(tables.keys))
-		r.trace.largeTableBytes = tables.sumLargeTables()
+		s.Gaps.Set(gap.Rows, tables.findOmitted(tables.keys))
+		s.largeTableBytes = tables.sumLargeTables()
 		return nil
 	}
 
 	for range maxCopyAttempts {
-		attempt := r.newAttempt(r.steps)
-		attempt.smallTables = tables
-		var failedUpdates []lint.Finding
-		runAndUpdate := func(ctx context.Context) error {
-			err := attempt.runFilesOnSmallTables(ctx)
-			if err == nil {
-				failedUpdates = r.tryLaterUpdates(ctx, attempt)
-			}
+		attempt := &rowTrial{trial: trial{steps: s.job.steps}, onSchema: s.Observation}
+		if err := s.job.newSchemaSite(tables).use(ctx, attempt.runIn); err != nil {
 			return err
 		}
-		err := attempt.useScratchDatabase(ctx, func(ctx context.Context, _ *scratchDatabase) error {
-			return attempt.limitSize(ctx, runAndUpdate)
-		})
-		if err != nil {
-			return err
-		}
-		r.trace.dump = attempt.trace.dump
 
-		next, err := r.selectSmallTables(ctx, slices.Concat(tables.keys, attempt.trace.usedTables))
+		next, err := s.job.selectSmallTables(ctx, slices.Concat(tables.keys, attempt.usedTables))
 		if err != nil {
 			return err
 		}
-		if tables.containsAll(next, attempt.trace.usedTables) {
-			if len(failedUpdates) > 0 {
-				r.trace.Comparison.Findings = slices.Concat(r.trace.Comparison.Findings, failedUpdates)
-			}
-			r.adoptResultOnRows(ctx, attempt, next)
-			r.trace.addDetail(gap.UntriedUpdates, attempt.trace.Gaps.ListObjects(gap.UntriedUpdates)...)
-			if r.trace.Copy.HasRows() {
-				r.trace.usedTables, r.trace.rowVersions = next.keys, rowVersions
-				r.rehearser.cacheTrace(cacheKey, r.trace.clone())
+		if tables.containsAll(next, attempt.usedTables) {
+			s.adoptResult(ctx, attempt, next)
+			if s.Copy.HasRows() {
+				s.usedTables = next.keys
+				s.rowVersions = rowVersions
+				s.job.rehearser.records.store(s.cacheKey, s.clone())
 			}
 			return nil
 		}
 		tables = next
-		if rowVersions, err = r.readRowVersions(ctx, tables); err != nil {
+		if rowVersions, err = s.job.readRowVersions(ctx, tables); err != nil {
 			return err
 		}
 	}
 	return gap.New(gap.ManyTables)
 }
 
-// newAttempt returns a run in a new scratch database, from the same dump.
-func (r *rehearsalRun) newAttempt(steps []lint.ParsedStep) *rehearsalRun {
-	return &rehearsalRun{
-		rehearser: r.rehearser, options: r.options, steps: steps, real: r.real, workload: r.workload,
-		id: newID(), startedAt: r.startedAt, timeout: r.timeout,
-		trace: record{dump: r.trace.dump, unreadViews: r.trace.unreadViews},
-	}
+// rowTrial is one run of the files on a selection of small tables.
+type rowTrial struct {
+	trial
+	onSchema Observation
+
+	readTables     []string       // see compareUseCounters
+	failedUpdates  []lint.Finding // see tryLaterUpdates
+	untriedUpdates []string
 }
 
-// runFilesOnSmallTables also records which tables the files have used, with or without rows.
-func (r *rehearsalRun) runFilesOnSmallTables(ctx context.Context) error {
-	before, err := r.completeCopy(ctx)
+func (r *rowTrial) runIn(ctx context.Context, db *scratchCopy) error {
+	r.db = db
+	return db.limitSize(ctx, r.runFiles)
+}
+
+// runFiles also records which tables the files have used, with or without rows.
+func (r *rowTrial) runFiles(ctx context.Context) error {
+	before, err := r.db.complete(ctx)
 	if err != nil {
 		return err
 	}
-	runner, err := r.newFileRunner(ctx, &r.trace.Observation)
+	r.Copy = r.db.describe()
+	runner, err := r.db.newFileRunner(ctx, &r.Observation)
 	if err != nil {
 		return err
 	}
 	finishRowComparison := r.beginRowComparison(ctx)
-	countersBefore, err := readUseCounters(ctx, r.conn)
+	countersBefore, err := readUseCounters(ctx, r.db.conn)
 	if err == nil {
-		err = r.smallTables.refreshViews(ctx, r.conn)
+		err = r.db.smallTables.refreshViews(ctx, r.db.conn)
 	}
 	if err != nil {
 		return err
 	}
 
-	filesCtx, cancel := runner.limitOwnTime(ctx, r.rehearser.maxTimeOnSmallTables)
+	filesCtx, cancel := runner.limitOwnTime(ctx, r.db.job.rehearser.maxTimeOnSmallTables)
 	defer cancel()
 	err = runner.runSteps(filesCtx, r.steps)
 	switch {
@@ -173,81 +169,90 @@ func (r *rehearsalRun) runFilesOnSmallTables(ctx context.Context) error {
 		if runner.hasFailedOutsideTransaction || ctx.Err() != nil {
 			return gap.New(gap.SlowFiles)
 		}
-		r.trace.Gaps.Set(gap.Rows, &gap.Gap{Kind: gap.LongLocks, Duration: MaxTimeOnSmallTables})
+		r.Gaps.Set(gap.Rows, &gap.Gap{Kind: gap.LongLocks, Duration: MaxTimeOnSmallTables})
 		return nil
 	case err != nil:
 		return &ops.Error{Message: "The files were interrupted. See dbbot's log.", Cause: err}
 	}
 
-	counters, err := readUseCounters(ctx, r.conn)
+	counters, err := readUseCounters(ctx, r.db.conn)
 	if err != nil {
 		return err
 	}
-	r.trace.usedTables, r.readTables = runner.compareUseCounters(countersBefore, counters)
-	if r.trace.allStepsPassed() {
-		r.trace.Effects = finishRowComparison(countersBefore, counters)
+	r.usedTables, r.readTables = runner.compareUseCounters(countersBefore, counters)
+	if !r.allStepsPassed() {
+		return nil
 	}
-	return r.recordSchemaChanges(ctx, before, nil)
+
+	r.Effects = finishRowComparison(countersBefore, counters)
+	if err = r.recordSchemaChanges(ctx, before, nil); err == nil {
+		r.tryLaterUpdates(ctx)
+	}
+	return err
 }
 
-// adoptResultOnRows ignores a result that may come from something that the copy lacked.
-func (r *rehearsalRun) adoptResultOnRows(ctx context.Context, attempt *rehearsalRun, tables *selectedTables) {
-	t, onRows := &r.trace, &attempt.trace
-	t.Took = time.Since(r.startedAt)
-	t.largeTableBytes = tables.sumLargeTables()
-	t.Gaps.Set(gap.Rows, cmp.Or(onRows.Gaps.FindKind(gap.LongLocks), tables.findOmitted(tables.keys)))
+// adoptResult ignores a result that may come from something that the copy lacked.
+func (s *smallTablesRun) adoptResult(ctx context.Context, onRows *rowTrial, tables *selectedTables) {
+	if len(onRows.failedUpdates) > 0 {
+		s.Comparison.Findings = slices.Concat(s.Comparison.Findings, onRows.failedUpdates)
+	}
+	s.Gaps.SetDetail(gap.UntriedUpdates, onRows.untriedUpdates...)
+	s.Took = time.Since(s.job.startedAt)
+	s.largeTableBytes = tables.sumLargeTables()
+	s.Gaps.Set(gap.Rows, cmp.Or(onRows.Gaps.FindKind(gap.LongLocks), tables.findOmitted(tables.keys)))
 
 	switch f := onRows.Failure; {
-	case t.Gaps.HasKind(gap.LongLocks), len(attempt.smallTables.listFilled()) == 0:
+	case s.Gaps.HasKind(gap.LongLocks), len(onRows.db.smallTables.listFilled()) == 0:
 	case onRows.hasRefusedStep():
-		t.Gaps.Set(gap.Rows, gap.New(gap.ChangesSharedOnRows))
-	case f != nil && tables.findOmitted(attempt.readTables) == nil:
-		cause := f.findCauseInCopy(attempt.collectConditions(onRows))
-		t.Gaps.Set(gap.Rows, nil)
+		s.Gaps.Set(gap.Rows, gap.New(gap.ChangesSharedOnRows))
+	case f != nil && tables.findOmitted(onRows.readTables) == nil:
+		cause := f.findCauseInCopy(onRows.collectConditions())
+		s.Gaps.Set(gap.Rows, nil)
 		switch {
 		case cause == nil:
-			t.Failure = r.removeValues(*f)
-			t.Gaps.Set(gap.Stopped, nil)
+			s.Failure = onRows.removeValues(*f)
+			s.Gaps.Set(gap.Stopped, nil)
 		case cause.Kind == gap.LessMemory:
-			cause.Next = &gap.Gap{Kind: gap.FailedOnRows, Message: r.removeValues(*f).Message}
-			t.Gaps.Set(gap.Stopped, cause)
+			cause.Next = &gap.Gap{Kind: gap.FailedOnRows, Message: onRows.removeValues(*f).Message}
+			s.Gaps.Set(gap.Stopped, cause)
 		default:
-			t.Gaps.Set(gap.Rows, cause)
+			s.Gaps.Set(gap.Rows, cause)
 		}
-	case !t.Gaps.Has(gap.Rows):
-		if t.stoppedAt != nil {
-			r.compareWithoutRowChanges(ctx, onRows.Schema.Changes)
+	case !s.Gaps.Has(gap.Rows):
+		if s.stoppedAt != nil {
+			s.compareWithoutRowChanges(ctx, onRows.Schema.Changes)
 		}
-		t.Steps = onRows.Steps
-		t.Effects = onRows.Effects
-		t.Failure = nil
-		t.Copy.Rows = SmallTables
-		t.Copy.roundTrip = onRows.Copy.roundTrip
-		t.Gaps.Set(gap.Stopped, nil)
+		s.Steps = onRows.Steps
+		s.Effects = onRows.Effects
+		s.Failure = nil
+		s.Copy.Rows = SmallTables
+		s.Copy.roundTrip = onRows.Copy.roundTrip
+		s.Gaps.Set(gap.Stopped, nil)
 	}
 }
 
 // compareWithoutRowChanges gets the comparison for files that succeed only with rows. It runs them on the schema again, without
 // the statement that stopped them and without queries. The result counts if the schema changes as it did with rows.
-func (r *rehearsalRun) compareWithoutRowChanges(ctx context.Context, changesOnRows []Change) {
-	steps, stop := slices.Clone(r.steps), r.trace.stoppedAt
+func (s *smallTablesRun) compareWithoutRowChanges(ctx context.Context, changesOnRows []Change) {
+	steps := slices.Clone(s.job.steps)
+	stop := s.stoppedAt
 	for i := stop.Step; i < len(steps); i++ {
 		statements := slices.Clone(steps[i].Script.Statements)
-		for n, s := range statements {
-			if i == stop.Step && n == stop.Statement || !slices.ContainsFunc(s.ExecutedStatements(), mayChangeSchema) {
+		for n, statement := range statements {
+			isStop := i == stop.Step && n == stop.Statement
+			if isStop || !slices.ContainsFunc(statement.ExecutedStatements(), mayChangeSchema) {
 				statements[n].Text = "SELECT"
 			}
 		}
 		steps[i].Script.Statements = statements
 	}
 
-	attempt := r.newAttempt(steps)
-	err := attempt.useScratchDatabase(ctx, attempt.runFiles)
-	if err != nil || attempt.trace.Comparison == nil || !slices.Equal(attempt.trace.Schema.Changes, changesOnRows) {
-		r.trace.Gaps.Set(gap.Comparison, gap.New(gap.SchemaNeedsRows))
+	attempt, err := tryFiles(ctx, s.job.newSchemaSite(nil), steps, s.job.options.PreparesReverses)
+	if err != nil || attempt.Comparison == nil || !slices.Equal(attempt.Schema.Changes, changesOnRows) {
+		s.Gaps.Set(gap.Comparison, gap.New(gap.SchemaNeedsRows))
 		return
 	}
-	r.trace = attempt.trace
+	s.record = attempt
 }
 
 func mayChangeSchema(s script.Statement) bool {

@@ -241,8 +241,8 @@ func TestSlowFilesAreTriedAgainOnlyAfterDelayOrChange(t *testing.T) {
 	}
 	s.expect(t, sql+" LIMIT 1", "passes")
 
-	for i := range s.rehearser.cachedTraces {
-		cached := &s.rehearser.cachedTraces[i]
+	for i := range s.rehearser.records.entries {
+		cached := &s.rehearser.records.entries[i].value
 		cached.timedOutAt = cached.timedOutAt.Add(-slowFilesRetryDelay)
 	}
 	s.expect(t, sql, "passes")

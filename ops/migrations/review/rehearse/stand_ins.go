@@ -33,8 +33,8 @@ func queueExtensionCheck(batch *pgx.Batch) {
 }
 
 // replaceExtensionEntries lets a restore create the stand-ins instead of their extensions.
-func (r *rehearsalRun) replaceExtensionEntries(entries []*archive.Entry) {
-	for _, extension := range r.real.replacedExtensions {
+func (r *realDatabase) replaceExtensionEntries(entries []*archive.Entry) {
+	for _, extension := range r.replacedExtensions {
 		for _, e := range entries {
 			if e.Kind == "EXTENSION" && e.Name == extension.Name {
 				e.CreateSQL = standin.BuildInstallSQL(extension)
@@ -45,64 +45,60 @@ func (r *rehearsalRun) replaceExtensionEntries(entries []*archive.Entry) {
 
 // addStandIns is for a copy of a whole database, from which the real extensions were dropped. It leaves out those that
 // the steps will create. One that cannot be created counts as missing.
-func (r *rehearsalRun) addStandIns(ctx context.Context, steps []lint.ParsedStep) error {
+func (s *scratchCopy) addStandIns(ctx context.Context, steps []lint.ParsedStep) error {
 	var commands []string
-	for _, e := range r.real.replacedExtensions {
-		createsIt := func(s script.Statement) bool { return s.Node.GetCreateExtensionStmt().GetExtname() == e.Name }
+	for _, e := range s.job.real.replacedExtensions {
+		createsIt := func(part script.Statement) bool {
+			return part.Node.GetCreateExtensionStmt().GetExtname() == e.Name
+		}
 		if !slices.ContainsFunc(listStatements(steps), createsIt) {
 			commands = append(commands, standin.BuildInstallSQL(e))
 		}
 	}
-	if len(commands) == 0 || r.scratchServer.templateDatabase == "" {
+	if len(commands) == 0 || s.source == fromDump {
 		return nil
 	}
 
-	_, err := tryCommands(ctx, r.conn, commands)
+	_, err := tryCommands(ctx, s.conn, commands)
 	return err
 }
 
 // queueSchema reads the schema of the scratch database, in which each stand-in appears as its extension. It leaves the
 // session without a search path.
-func (r *rehearsalRun) queueSchema(batch *pgx.Batch) snapshot.Schema {
+func (s *scratchCopy) queueSchema(batch *pgx.Batch) snapshot.Schema {
 	batch.Queue(clearSearchPathSQL)
 	objects := snapshot.QueueRead(batch)
 	batch.Queue(standin.MembersSQL).Query(func(rows pgx.Rows) error {
 		members, err := pgx.CollectRows(rows, pgx.RowToStructByPos[standin.Member])
 		for _, member := range members {
-			r.replaceMember(objects, member)
+			s.replaceMember(objects, member)
 		}
 		return err
 	})
 	return objects
 }
 
-func (r *rehearsalRun) replaceMember(objects snapshot.Schema, member standin.Member) {
+func (s *scratchCopy) replaceMember(objects snapshot.Schema, member standin.Member) {
 	maps.DeleteFunc(objects, func(key string, o snapshot.Object) bool {
-		_, isInRealSchema := r.real.schema[key]
+		_, isInRealSchema := s.job.real.schema[key]
 		isPart := o.Parent == member.Name && o.Kind != "trigger" && o.Kind != "policy"
 		isValue := o.Kind == "enum value" && strings.HasPrefix(o.Name, member.Name+".")
 		return (o.Name == member.Name || isPart || isValue) && !isInRealSchema
 	})
 
 	extension := snapshot.Object{Kind: "extension", Name: member.Extension}
-	extension.Sum = r.real.schema[extension.Key()].Sum
+	extension.Sum = s.job.real.schema[extension.Key()].Sum
 	objects[extension.Key()] = extension
 
-	r.standInMembers = append(r.standInMembers, member.Name)
-	standIns := ops.SortedUnique(slices.Concat(r.trace.Gaps.ListObjects(gap.StandIns), []string{member.Extension}))
-	r.trace.addDetail(gap.StandIns, standIns...)
-	r.missing.extensions = subtractNames(r.missing.extensions, standIns)
-}
-
-func (r *rehearsalRun) readSchema(ctx context.Context) (snapshot.Schema, error) {
-	var batch pgx.Batch
-	objects := r.queueSchema(&batch)
-	return objects, r.conn.SendBatch(ctx, &batch).Close()
+	s.standInMembers = append(s.standInMembers, member.Name)
+	standIns := ops.SortedUnique(slices.Concat(s.gaps.ListObjects(gap.StandIns), []string{member.Extension}))
+	s.gaps.SetDetail(gap.StandIns, standIns...)
+	s.missing.extensions = subtractNames(s.missing.extensions, standIns)
 }
 
 // removeStandIns removes what a report says about the objects of stand-ins, except that jobs or secrets are dropped.
-func (r *rehearsalRun) removeStandIns(report *compare.Report) {
-	for _, member := range r.standInMembers {
+func (s *scratchCopy) removeStandIns(report *compare.Report) {
+	for _, member := range s.standInMembers {
 		report.RemoveObject(member)
 	}
 
@@ -154,8 +150,8 @@ func (f *fileRunner) findNeededExtension(step lint.ParsedStep) *gap.Gap {
 	return nil
 }
 
-func (r *rehearsalRun) countHTTPRequest(_ *pgconn.PgConn, notice *pgconn.Notice) {
+func (s *scratchCopy) countHTTPRequest(_ *pgconn.PgConn, notice *pgconn.Notice) {
 	if notice.Code == standin.RequestNoticeCode {
-		r.httpRequests.Add(1)
+		s.httpRequests.Add(1)
 	}
 }

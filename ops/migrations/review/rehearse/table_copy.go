@@ -56,7 +56,7 @@ type selectedTables struct {
 }
 
 // selectSmallTables selects whole tables, because a sample can miss the one bad row.
-func (r *rehearsalRun) selectSmallTables(ctx context.Context, keys []string) (*selectedTables, error) {
+func (r *rehearsal) selectSmallTables(ctx context.Context, keys []string) (*selectedTables, error) {
 	var tables []liveTable
 	var batch pgx.Batch
 	batch.Queue(smallTablesSQL, keys, r.real.schemaNames).Query(connect.CollectInto(&tables, pgx.RowToStructByPos[liveTable]))
@@ -100,23 +100,13 @@ func (s *selectedTables) addSample(t liveTable, conditionSQL string) {
 }
 
 // readRowVersions returns a text that changes with every write to a copied table.
-func (r *rehearsalRun) readRowVersions(ctx context.Context, s *selectedTables) (rowVersions string, err error) {
+func (r *rehearsal) readRowVersions(ctx context.Context, s *selectedTables) (rowVersions string, err error) {
 	versions := ops.Map(s.listFilled(), func(t liveTable) string {
 		return "(SELECT (count(*), sum(hashtext(xmin::text || ctid::text)))::text FROM ONLY " + t.NameSQL + ")"
 	})
 	query := "SELECT /* dbbot */ ARRAY[" + strings.Join(versions, ", ") + "]::text[]::text"
 	err = r.real.QueryRow(ctx, query).Scan(&rowVersions)
 	return rowVersions, err
-}
-
-func (r *rehearsalRun) checkRoomForSmallTables(ctx context.Context) error {
-	if r.scratchServer.isTemporary { // it has the room for the largest copy
-		return nil
-	}
-
-	copyBytes := catalogueBytes + r.smallTables.bytes
-	bytes := copyBytes + r.chooseMaxGrowth(copyBytes)
-	return r.options.Room.CheckRoomForCopy(ctx, r.scratchServer.adminConn, r.scratchServer.isRealServer, bytes)
 }
 
 // listFilled returns the copied tables that may have rows.
@@ -172,20 +162,20 @@ const bypassRowSecuritySQL = `DO $$ DECLARE t regclass; BEGIN
 
 // restoreWithSmallTables copies the rows before it creates indexes, triggers and policies, as pg_restore does. reset
 // is the last entry.
-func (r *rehearsalRun) restoreWithSmallTables(
-	ctx context.Context, conn *pgx.Conn, entries []*archive.Entry, reset *archive.Entry,
+func (s schemaSite) restoreWithSmallTables(
+	ctx context.Context, db *scratchCopy, entries []*archive.Entry, reset *archive.Entry,
 ) error {
 	beforeRows := ops.Filter(entries, func(e *archive.Entry) bool { return !e.IsAfterSchema })
-	if err := r.restoreEntries(ctx, conn, beforeRows); err != nil {
+	if err := db.missing.restoreEntries(ctx, db.conn, beforeRows); err != nil {
 		return err
 	}
-	if err := dropExternalObjects(ctx, conn, &r.missing); err != nil { // a CHECK or an index could call one with a row
+	if err := dropExternalObjects(ctx, db.conn, &db.missing); err != nil { // a CHECK or an index could call one
 		return err
 	}
-	if err := r.fillNeededViews(ctx); err != nil {
+	if err := db.fillNeededViews(ctx); err != nil {
 		return err
 	}
-	if err := r.copyRows(ctx, conn); err != nil {
+	if err := s.copyRows(ctx, db.conn); err != nil {
 		return err
 	}
 
@@ -196,10 +186,10 @@ func (r *rehearsalRun) restoreWithSmallTables(
 			e.CreateSQL = "DO " + ops.QuoteLiteral("BEGIN "+addKey+"; EXCEPTION WHEN foreign_key_violation THEN "+addKey+" NOT VALID; END")
 		}
 	}
-	if slices.Contains(r.real.exemptRoles, r.real.role) {
+	if slices.Contains(s.job.real.exemptRoles, s.job.real.role) {
 		entries = append(entries, &archive.Entry{CreateSQL: bypassRowSecuritySQL})
 	}
-	return r.restoreEntries(ctx, conn, append(entries, reset))
+	return db.missing.restoreEntries(ctx, db.conn, append(entries, reset))
 }
 
 // copySettingsSQL makes both sides of a COPY agree on the form of values. Unlike a SELECT, SET takes no snapshot.
@@ -215,31 +205,31 @@ const sequencesQuerySQL = `SELECT /* dbbot */ format('SELECT /* dbbot */ ARRAY[%
 	WHERE relpersistence <> 't' AND has_schema_privilege(relnamespace, 'USAGE') AND has_sequence_privilege(seqrelid, 'SELECT')`
 
 // copyRows streams the tables from one snapshot. It reads the sequences afterwards, so that they are not behind the rows.
-func (r *rehearsalRun) copyRows(ctx context.Context, target *pgx.Conn) error {
-	if err := r.streamTables(ctx, target); err != nil {
+func (s schemaSite) copyRows(ctx context.Context, target *pgx.Conn) error {
+	if err := s.streamTables(ctx, target); err != nil {
 		return err
 	}
 
 	var query string
 	var commands []string
-	if err := r.real.QueryRow(ctx, sequencesQuerySQL).Scan(&query); err != nil {
+	if err := s.job.real.QueryRow(ctx, sequencesQuerySQL).Scan(&query); err != nil {
 		return err
 	}
-	if err := r.real.QueryRow(ctx, query).Scan(&commands); err != nil {
+	if err := s.job.real.QueryRow(ctx, query).Scan(&commands); err != nil {
 		return err
 	}
 	_, err := tryCommands(ctx, target, commands) // the copy may lack the sequences of an extension
 	return err
 }
 
-func (r *rehearsalRun) streamTables(ctx context.Context, target *pgx.Conn) error {
-	tables := ops.Filter(r.smallTables.listFilled(), func(t liveTable) bool { return !t.IsView })
+func (s schemaSite) streamTables(ctx context.Context, target *pgx.Conn) error {
+	tables := ops.Filter(s.smallTables.listFilled(), func(t liveTable) bool { return !t.IsView })
 	if len(tables) == 0 {
 		return nil
 	}
 	names := ops.Map(tables, func(t liveTable) string { return t.NameSQL })
 
-	live := r.real.Conn
+	live := s.job.real.Conn
 	defer connect.DiscardTransaction(ctx, live)
 
 	// The locks precede the snapshot, in which a table would look empty after a concurrent rewrite.
@@ -257,7 +247,7 @@ func (r *rehearsalRun) streamTables(ctx context.Context, target *pgx.Conn) error
 	for _, t := range tables {
 		copySQL := "COPY " + t.NameSQL + " " + t.ColumnsSQL
 		writes = append(writes, copySQL+" FROM stdin")
-		if conditionSQL, isSampled := r.smallTables.samples[t.Key]; isSampled {
+		if conditionSQL, isSampled := s.smallTables.samples[t.Key]; isSampled {
 			columns := strings.TrimSuffix(strings.TrimPrefix(t.ColumnsSQL, "("), ")")
 			copySQL = "COPY (SELECT " + columns + " FROM ONLY " + t.NameSQL + " WHERE " + conditionSQL + ")"
 		}
@@ -268,7 +258,7 @@ func (r *rehearsalRun) streamTables(ctx context.Context, target *pgx.Conn) error
 	}
 
 	// With statistics, PostgreSQL reads an empty table without an index. The counters of a new index would be lost after an error.
-	for _, t := range r.smallTables.omitted {
+	for _, t := range s.smallTables.omitted {
 		names = append(names, t.NameSQL)
 	}
 	return connect.ExecScript(ctx, target, "ANALYZE "+strings.Join(names, ", "), "COMMIT")

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/pg/connect"
@@ -17,16 +18,16 @@ import (
 
 // listUsedTables returns the tables that the files have scanned or written in the empty copy. It adds those that queries and
 // concurrent indexes name, perhaps without their schema. mayUseOthers is true if some code was not observed.
-func (r *rehearsalRun) listUsedTables() (keys []string, mayUseOthers bool) {
-	keys = slices.Concat(r.trace.usedTables, r.trace.listTablesWithNewChecks())
-	if stop := r.trace.stoppedAt; stop != nil {
+func (r record) listUsedTables(steps []lint.ParsedStep) (keys []string, mayUseOthers bool) {
+	keys = slices.Concat(r.usedTables, r.listTablesWithNewChecks())
+	if stop := r.stoppedAt; stop != nil {
 		keys = append(keys, ops.Map(stop.neededTables, func(name string) string { return "." + name })...)
 		mayUseOthers = true
 	}
 
-	for i, step := range r.steps {
+	for i, step := range steps {
 		for n, statement := range step.Script.Statements {
-			_, isTraced := r.trace.StatementAt(i, n)
+			_, isTraced := r.StatementAt(i, n)
 			mayUseOthers = mayUseOthers || !isTraced && schema.RunsUnknownCode(statement)
 
 			for _, s := range statement.ExecutedStatements() {

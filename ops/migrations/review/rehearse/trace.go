@@ -218,13 +218,6 @@ func (w *watchedRelation) detectStatementLock(s relationState, isTruncate bool) 
 
 const clearSearchPathSQL = "SET search_path = ''"
 
-func readSchemaAndClearSearchPath(ctx context.Context, c *pgx.Conn) (snapshot.Schema, error) {
-	var batch pgx.Batch
-	batch.Queue(clearSearchPathSQL)
-	objects := snapshot.QueueRead(&batch)
-	return objects, c.SendBatch(ctx, &batch).Close()
-}
-
 // unreportedKinds are kinds of objects whose changes are only a part of other changes.
 var unreportedKinds = []string{"version", "order of columns", "parent of", "enum value"}
 

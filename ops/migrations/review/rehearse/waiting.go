@@ -1,26 +1,11 @@
 package rehearse
 
 import (
-	"context"
 	"slices"
 
-	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
-	"github.com/dbbot/dbbot/ops/migrations/snapshot"
 )
-
-func (r *rehearsalRun) judgedSteps() []lint.ParsedStep {
-	return ops.Filter(r.steps, func(s lint.ParsedStep) bool { return !s.IsWaiting })
-}
-
-// finishWaitingSteps makes their result safe to examine, and returns its schema.
-func (r *rehearsalRun) finishWaitingSteps(ctx context.Context) (snapshot.Schema, error) {
-	if err := dropExternalObjects(ctx, r.conn, &r.missing); err != nil {
-		return nil, err
-	}
-	return r.readSchema(ctx)
-}
 
 // RemoveWaitingSteps leaves the trace of the steps after them. If a waiting step has not run, a failure says nothing about these.
 func (o *Observation) RemoveWaitingSteps(waiting []lint.ParsedStep) {

@@ -43,47 +43,48 @@ type workloadStatement struct {
 	longest time.Duration
 }
 
-// startWorkload runs the application's most frequent reads and writes of the same tables until the caller calls stop,
-// which writes the longest wait for each table into the trace. It does nothing in a rehearsal without copied rows.
-func (r *rehearsalRun) startWorkload(ctx context.Context, scratch *scratchDatabase, runner *fileRunner) (stop func()) {
-	if !r.isOnCopiedRows {
-		return func() {}
-	}
-
-	started := r.openWorkload(ctx, withDatabase(scratch.connectOptions, scratch.name))
+// runBesideWorkload runs the files together with the application's most frequent reads and writes of the same tables.
+// It records the longest wait for each table, and the rows that the files have written.
+func (t *trial) runBesideWorkload(ctx context.Context, runner *fileRunner) error {
+	started := t.openWorkload(ctx, withDatabase(t.db.server.connectOptions, t.db.server.database))
 	untilStopped, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	for _, w := range started {
 		running.Go(func() { w.repeat(ctx, untilStopped) })
 	}
-
 	if len(started) == 0 {
 		unmeasured := gap.New(gap.NoWorkload)
-		if r.workload.UnreadReason != "" {
-			unmeasured.Err = &ops.Error{Message: r.workload.UnreadReason}
+		if reason := t.db.job.workload.UnreadReason; reason != "" {
+			unmeasured.Err = &ops.Error{Message: reason}
 		}
-		r.trace.Gaps.Add(gap.Waits, unmeasured)
+		t.Gaps.Add(gap.Waits, unmeasured)
 	}
+
+	runner.writes = &writeCounter{byTable: map[string]lint.WrittenRows{}}
 	before := runner.measureOwnTime()
-	return func() {
-		ownTime := runner.measureOwnTime() - before
-		cancel()
-		running.Wait()
-		waits := map[string]time.Duration{}
-		for _, w := range started {
-			waits[w.table] = max(waits[w.table], min(w.longest-w.usual, ownTime))
-		}
-		r.trace.MeasuredWaits = waits
+	err := runner.runSteps(ctx, t.steps)
+	ownTime := runner.measureOwnTime() - before
+	cancel()
+	running.Wait()
+
+	t.MeasuredWaits = map[string]time.Duration{}
+	for _, w := range started {
+		t.MeasuredWaits[w.table] = max(t.MeasuredWaits[w.table], min(w.longest-w.usual, ownTime))
 	}
+	if err == nil && t.allStepsPassed() {
+		t.WrittenRows = runner.writes.getCounts()
+	}
+	return err
 }
 
 // openWorkload opens a session for the most frequent read and the most frequent write that work in the copy, for each table that the files name.
-func (r *rehearsalRun) openWorkload(ctx context.Context, copyOptions connect.Options) (chosen []*workloadStatement) {
-	if _, err := r.conn.Exec(ctx, r.settingsSQL()); err != nil { // the statements need the search path
+func (t *trial) openWorkload(ctx context.Context, copyOptions connect.Options) (chosen []*workloadStatement) {
+	if _, err := t.db.conn.Exec(ctx, t.db.settingsSQL()); err != nil { // the statements need the search path
 		return nil
 	}
-	used, attempts := lint.MentionedNames(r.steps), 0
-	for _, recorded := range r.workload.Statements {
+	used := lint.MentionedNames(t.steps)
+	attempts := 0
+	for _, recorded := range t.db.job.workload.Statements {
 		query := recorded.Text
 		tree, parseErr := pg.Parse(query)
 		if parseErr != nil || len(tree.GetStmts()) != 1 {
@@ -102,7 +103,7 @@ func (r *rehearsalRun) openWorkload(ctx context.Context, copyOptions connect.Opt
 				continue
 			}
 			attempts++
-			sql, sqlErr := r.fillParameters(ctx, query, n, sqltree.TableSQL(name.Schema, name.Name))
+			sql, sqlErr := fillParameters(ctx, t.db.conn, query, n, sqltree.TableSQL(name.Schema, name.Name))
 			w := &workloadStatement{table: name.Name, isWrite: isWrite, sql: sql}
 			if sqlErr == nil && w.open(ctx, copyOptions) == nil {
 				chosen = append(chosen, w)
@@ -116,9 +117,12 @@ var parameterPattern, offsetPattern = lazyregexp.New(`\$(\d+)`), lazyregexp.New(
 
 // fillParameters replaces each parameter with the value that its column has in a row of the copy. Other parameters, such as a LIMIT, get
 // the value 1, and an OFFSET gets 0.
-func (r *rehearsalRun) fillParameters(ctx context.Context, query string, n *pg.Node, table string) (sql string, err error) {
+func fillParameters(
+	ctx context.Context, conn *pgx.Conn, query string, n *pg.Node, table string,
+) (sql string, err error) {
 	columns := parameterColumns(n)
-	rows, _ := r.conn.Query(ctx, "SELECT key, value FROM (SELECT * FROM "+table+" LIMIT 1) t, pg_catalog.json_each_text(pg_catalog.row_to_json(t))")
+	const valuesOfRow = "pg_catalog.json_each_text(pg_catalog.row_to_json(t))"
+	rows, _ := conn.Query(ctx, "SELECT key, value FROM (SELECT * FROM "+table+" LIMIT 1) t, "+valuesOfRow)
 	values, name, value := map[string]string{}, "", (*string)(nil)
 	_, err = pgx.ForEachRow(rows, []any{&name, &value}, func() error {
 		values[name] = "NULL"

@@ -23,14 +23,14 @@ import (
 var gapsSQL string
 
 // queueGaps reads the code of the objects that the copied schema lacks. The batch is for the real database.
-func (r *rehearsalRun) queueGaps(batch *pgx.Batch, copied snapshot.Schema) {
-	_, lost, _ := snapshot.Compare(r.real.schema, copied)
+func (m *missingObjects) queueGaps(batch *pgx.Batch, real *realDatabase, copied snapshot.Schema) {
+	_, lost, _ := snapshot.Compare(real.schema, copied)
 	lost = slices.DeleteFunc(lost, func(o snapshot.Object) bool { return o.Kind == "extension" })
 
-	keys := append(ops.Map(lost, snapshot.Object.Key), r.missing.defaults...)
+	keys := append(ops.Map(lost, snapshot.Object.Key), m.defaults...)
 	if len(keys) > 0 {
-		batch.Queue(gapsSQL, keys, r.real.providerSchemas).
-			Query(connect.CollectInto(&r.missing.gaps, pgx.RowToStructByPos[probe.Gap]))
+		batch.Queue(gapsSQL, keys, real.providerSchemas).
+			Query(connect.CollectInto(&m.gaps, pgx.RowToStructByPos[probe.Gap]))
 	}
 }
 
