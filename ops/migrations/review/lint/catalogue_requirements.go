@@ -77,17 +77,6 @@ func indexRequirements(n *pg.IndexStmt) []catalogueRequirement {
 	return requirements
 }
 
-func droppedFunctionRequirements(d *pg.DropStmt) (requirements []catalogueRequirement) {
-	if d.GetRemoveType() != pg.ObjectType_OBJECT_FUNCTION || d.GetMissingOk() {
-		return nil
-	}
-	for _, o := range d.GetObjects() {
-		name := sqltree.UnqualifiedName(o.GetObjectWithArgs().GetObjname())
-		requirements = append(requirements, namedRequirement(needsObject, "The function", "pg_proc WHERE proname", name))
-	}
-	return requirements
-}
-
 // functionRequirements is for the language of a function, and for an existing function that CREATE OR REPLACE cannot change.
 func (j *judgedStatement) functionRequirements(n *pg.CreateFunctionStmt) (requirements []catalogueRequirement) {
 	if option := script.FindOption(n.GetOptions(), "language"); option != nil {

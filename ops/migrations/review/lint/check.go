@@ -26,11 +26,10 @@ type planCheck struct {
 	addedColumns     []string           // names of columns that the steps add to any table, see rowEstimateQuery
 	countQueries     []string           // see FactQueries
 	rowRequirements  []rowcheck.Requirement
-	queriesToAnalyze []string              // see FactQueries
-	rowChanges       map[string]rowChanges // by table
-	knownObjects     map[string]bool       // by catalogueRequirement.query: whether the object exists after the previous statements
-	knownTableParts  map[string]bool       // like knownObjects, for policies, triggers, sequences and members of publications
-	hasRemovedParts  bool                  // policies, triggers, indexes or sequences may be gone, or belong to a table with another name
+	queriesToAnalyze []string               // see FactQueries
+	rowChanges       map[string]rowChanges  // by table
+	knownObjects     map[string]knownObject // by catalogueRequirement.query, after the earlier statements
+	hasRemovedParts  bool                   // policies, triggers, indexes or sequences may be gone or on a renamed table
 
 	writeQueries         []string // counts for writes; they come after countQueries, so that they cannot displace them
 	conversionQueries    []string // see FactQueries
@@ -46,12 +45,11 @@ type planCheck struct {
 func newPlanCheck(steps []ParsedStep, f schema.Facts) *planCheck {
 	state := schema.NewState(f)
 	return &planCheck{
-		schema:          state,
-		changes:         breaking.NewTracker(state),
-		addedColumns:    columnsAddedBy(steps),
-		rowChanges:      map[string]rowChanges{},
-		knownObjects:    map[string]bool{},
-		knownTableParts: map[string]bool{},
+		schema:       state,
+		changes:      breaking.NewTracker(state),
+		addedColumns: columnsAddedBy(steps),
+		rowChanges:   map[string]rowChanges{},
+		knownObjects: map[string]knownObject{},
 
 		overwriteHistory: overwriteHistory{
 			createdFunctions: map[string][]string{},
@@ -152,16 +150,14 @@ func (j judgedStatement) checkStatement(index int, statement script.Statement) (
 		}
 	}
 
-	var mayOverwrite, mayFillNulls bool
-	var overwritten []string
 	for _, executed := range statement.ExecutedStatements() {
 		executed.Node = j.schema.QualifyNames(executed.Node)
 		judged := j
 		judged.index, judged.Statement = index, executed
 		search := judged.searchOverwrites()
-		mayOverwrite = mayOverwrite || search.mayOverwrite
-		mayFillNulls = mayFillNulls || search.mayFillNulls
-		overwritten = append(overwritten, search.columns...)
+		work.MayOverwrite = work.MayOverwrite || search.mayOverwrite
+		work.MayFillNulls = work.MayFillNulls || search.mayFillNulls
+		work.OverwrittenColumns = append(work.OverwrittenColumns, search.columns...)
 		judged.locks = judged.findLocks()
 		for n, l := range judged.locks {
 			judged.locks[n].New = l.New || j.schema.IsCreated(l.Relation) // nobody waits for a relation that the plan creates
@@ -178,7 +174,9 @@ func (j judgedStatement) checkStatement(index int, statement script.Statement) (
 			findings = append(findings, removeRepeatedSaferSQLLines(judged.findings)...)
 		}
 		if judged.wasTried() && !judged.wasCompared() { // the rehearsal has stopped, and predictions about later statements need this one
-			judged.recordCatalogueChanges()
+			for _, r := range judged.catalogueRequirements() {
+				j.plan.recordObject(r)
+			}
 		}
 		for _, e := range effects.OfTree(executed.Node) {
 			e.Statement = index
@@ -196,9 +194,8 @@ func (j judgedStatement) checkStatement(index int, statement script.Statement) (
 		j.plan.recordRemovedParts(executed.Node)
 		j.plan.recordInputRules(executed.Node)
 	}
-	work.MayOverwrite = (j.mayOverwriteInText(statement) || mayOverwrite) && !isAlreadyApplied
-	work.MayFillNulls = mayFillNulls && !isAlreadyApplied
-	work.OverwrittenColumns = overwritten
+	work.MayOverwrite = (j.mayOverwriteInText(statement) || work.MayOverwrite) && !isAlreadyApplied
+	work.MayFillNulls = work.MayFillNulls && !isAlreadyApplied
 	return findings, work
 }
 

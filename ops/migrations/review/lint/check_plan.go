@@ -64,6 +64,7 @@ func (p *planCheck) addResultFindings(steps []ParsedStep, findingsByStep [][]Fin
 // explainHarmlessCalls returns a sentence if probably nobody makes the calls of a function that now fail. The live statements
 // are checked separately.
 func (p *planCheck) explainHarmlessCalls(f Finding, c *Comparison) string {
+	callers, areCallersKnown := c.FunctionCallers[f.Name]
 	switch {
 	case f.Rule != "function-dropped" || c.After.Objects == nil || access.IsCalledInDatabase(f.Name, c.After):
 		return ""
@@ -71,7 +72,7 @@ func (p *planCheck) explainHarmlessCalls(f Finding, c *Comparison) string {
 		return "The policies and functions that called it no longer do."
 	case p.schema.ExposesNewTables && !slices.Contains(c.BrokenNamedCalls, f.Name):
 		return "Only calls by position fail, and Supabase's API names the arguments."
-	case c.isUncalled(f.Name):
+	case areCallersKnown && len(callers) == 0:
 		return "No live statement calls it. Check code that runs rarely."
 	}
 	return ""

@@ -123,17 +123,14 @@ func (p *planCheck) judgeRowCounts(table TableEffects) (findings []Finding) {
 	name := schema.DisplayName(table.Key)
 
 	if table.RemovedRows > 0 {
-		f := Finding{
-			Rule: SideEffectsRule, Level: Warning, Table: table.Key, LosesData: true,
-			Why: "A foreign key, a trigger or a function deletes them.",
-		}
+		f := Finding{Rule: SideEffectsRule, Level: Warning, Table: table.Key, LosesData: true}
+		f.Why = "A foreign key, a trigger or a function deletes them."
 		findings = append(findings, f.withMessage("Also deletes %s of %s.", schema.FormatRows(table.RemovedRows), name))
 	}
 
 	if table.AddedRows > 0 {
-		f := Finding{
-			Rule: SideEffectsRule, Level: Note, Table: table.Key, Why: "The application may act on each of them.",
-		}
+		f := Finding{Rule: SideEffectsRule, Level: Note, Table: table.Key}
+		f.Why = "The application may act on each of them."
 		if len(p.firedTriggers) > 0 && table.AddedRows >= minRowsForFullUpdate {
 			f.Level = Warning
 		}
@@ -179,8 +176,7 @@ func (p *planCheck) listCauses(key string) []firedTrigger {
 
 // describeTriggers returns the end of a sentence, or "" if dbbot knows of no fired trigger.
 func (p *planCheck) describeTriggers(key string) string {
-	names := ops.Map(p.listCauses(key), func(t firedTrigger) string { return t.name })
-	names = ops.SortedUnique(names)
+	names := ops.SortedUnique(ops.Map(p.listCauses(key), func(t firedTrigger) string { return t.name }))
 	if len(names) == 0 {
 		return ""
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
@@ -26,22 +25,17 @@ func RowEstimateQueries(steps []ParsedStep, f schema.Facts) []string {
 	var queries []string
 	for _, s := range allStatements(steps) {
 		key, _ := locking.ChangedTable(s.Node, f)
-		if _, exists := f.Tables[key]; !exists {
-			continue
-		}
-		if query := rowEstimateQuery(s, slices.Concat(added, unanalyzedColumns(s.Node, f))); query != "" && !slices.Contains(queries, query) {
-			queries = append(queries, query)
+		if _, exists := f.Tables[key]; exists {
+			queries = ops.AppendNew(queries, rowEstimateQuery(s, slices.Concat(added, unanalyzedColumns(s.Node, f))))
 		}
 	}
-	return queries
+	return ops.Subtract(queries, []string{""})
 }
 
 func columnsAddedBy(steps []ParsedStep) (names []string) {
 	for _, s := range allStatements(steps) {
-		for _, c := range sqltree.AlterCommands(s.Node) {
-			if c.GetSubtype() == pg.AlterTableType_AT_AddColumn {
-				names = append(names, c.GetDef().GetColumnDef().GetColname())
-			}
+		for _, c := range listCommands(s.Node, pg.AlterTableType_AT_AddColumn) {
+			names = append(names, c.GetDef().GetColumnDef().GetColname())
 		}
 	}
 	return names
@@ -65,11 +59,7 @@ func rowEstimateQuery(s script.Statement, addedColumns []string) string {
 	conditions := slices.DeleteFunc(sqltree.Conjuncts(where), func(c *pg.Node) bool {
 		return slices.ContainsFunc(sqltree.ReferencedColumns(c), isAdded)
 	})
-	query := sqltree.SelectSQL(sqltree.NullNode(), from, combineConditions(conditions))
-	if with := cmp.Or(s.Node.GetUpdateStmt().GetWithClause(), s.Node.GetDeleteStmt().GetWithClause()); with != nil {
-		query = "WITH " + strings.Join(ops.Map(with.GetCtes(), withQuerySQL), ", ") + " " + query
-	}
-	return query
+	return formatWithClause(findWithClause(s.Node)) + sqltree.SelectSQL(sqltree.NullNode(), from, joinByAnd(conditions))
 }
 
 // unanalyzedColumns returns the columns in the condition of an UPDATE or DELETE about which the planner only guesses.
@@ -122,8 +112,7 @@ func assignedColumns(n *pg.Node) []string {
 }
 
 // targetColumns returns the columns in a list of targets. It ignores parts of a column, such as a[1] and a.b.
-func targetColumns(targets []*pg.Node) []string {
-	var columns []string
+func targetColumns(targets []*pg.Node) (columns []string) {
 	for _, n := range targets {
 		if t := n.GetResTarget(); len(t.GetIndirection()) == 0 {
 			columns = append(columns, t.GetName())
@@ -132,12 +121,9 @@ func targetColumns(targets []*pg.Node) []string {
 	return columns
 }
 
-func combineConditions(conditions []*pg.Node) *pg.Node {
-	switch len(conditions) {
-	case 0:
-		return nil
-	case 1:
-		return conditions[0]
+func joinByAnd(conditions []*pg.Node) *pg.Node {
+	if len(conditions) < 2 {
+		return cmp.Or(conditions...)
 	}
 	return pg.MakeBoolExprNode(pg.BoolExprType_AND_EXPR, conditions, 0)
 }
@@ -263,14 +249,12 @@ func (j *judgedStatement) hasUnknownWork() bool {
 	}
 
 	_, hasRowEstimate := j.findRowEstimate(key)
-	isUnknown := key != "" && !hasRowEstimate || !slices.Contains([]string{"", "btree", "brin"}, j.Node.GetIndexStmt().GetAccessMethod())
-	sqltree.Walk(j.Node, func(n *pg.Node) {
-		function := sqltree.UnqualifiedName(n.GetFuncCall().GetFuncname())
-		isCheap := function == "" || slices.Contains(harmlessFunctions, function) || schema.IsStableFunction(function)
+	isPlainIndex := slices.Contains([]string{"", "btree", "brin"}, j.Node.GetIndexStmt().GetAccessMethod())
+	return (key != "" && !hasRowEstimate) || !isPlainIndex || containsNode(j.Node, func(n *pg.Node) bool {
 		usesOtherRows := n.GetRangeVar() != nil || n.GetCommonTableExpr() != nil
-		isUnknown = isUnknown || !isCheap || usesOtherRows || n.GetConstraint().GetContype() == pg.ConstrType_CONSTR_EXCLUSION
+		isExclusion := n.GetConstraint().GetContype() == pg.ConstrType_CONSTR_EXCLUSION
+		return usesOtherRows || isExclusion || !isHarmlessCall(n.GetFuncCall())
 	})
-	return isUnknown
 }
 
 func buildsIndex(s script.Statement) bool {

@@ -26,12 +26,7 @@ func findRule(name string) (_ rule, isFound bool) {
 	if slices.Contains(access.RuleNames(), name) {
 		return rule{name: name, harm: ChangesAccess}, true
 	}
-
-	hasName := func(r rule) bool { return r.name == name }
-	if r, isFound := ops.Find(rules, hasName); isFound {
-		return r, true
-	}
-	return ops.Find(rehearsalRules, hasName)
+	return ops.Find(slices.Concat(rules, rehearsalRules), func(r rule) bool { return r.name == name })
 }
 
 // HarmKind returns the kind of the finding's rule, unless the facts of this finding show a worse or a milder harm.
@@ -42,24 +37,14 @@ func (f Finding) HarmKind() HarmKind {
 		return LosesData
 	case f.PredictsRefusal():
 		return Fails
-	case f.canHave(declared.harm):
+	case declared.harm == BreaksQueries, declared.harm == BreaksOlderCode, declared.harm == Blocks:
 		return declared.harm
+	case declared.harm == Fails && !slices.Contains(refusalRules, f.Rule):
+		return Fails
+	case declared.harm == ChangesAccess && f.AllowReason == "" && f.Level != Note:
+		return ChangesAccess
 	case f.IsAboutLock:
 		return Blocks
 	}
 	return OtherHarm
-}
-
-// canHave reports whether a finding that loses nothing and predicts no refusal can still have its rule's kind.
-func (f Finding) canHave(kind HarmKind) bool {
-	switch kind {
-	case Fails:
-		return !slices.Contains(refusalRules, f.Rule)
-	case ChangesAccess:
-		return f.AllowReason == "" && f.Level != Note
-	case BreaksQueries, BreaksOlderCode, Blocks:
-		return true
-	default:
-		return false
-	}
 }

@@ -37,11 +37,9 @@ func (p *planCheck) removeReplacedIndexFindings(findings []Finding, c *Compariso
 // judgeLostIndex returns a note for a small table, which PostgreSQL reads quickly without an index.
 func (p *planCheck) judgeLostIndex(lost LostIndex) Finding {
 	f := Finding{Rule: usedIndexRule, Level: Warning, Table: lost.Table, IsFromRehearsal: true}
-	if _, isKnown := p.schema.Tables[lost.Table]; isKnown {
-		table := p.schema.TableWithPartitions(lost.Table)
-		if isSmallWork(table, table.RowCount()) {
-			f.Level = Note
-		}
+	_, isKnown := p.schema.Tables[lost.Table]
+	if table := p.schema.TableWithPartitions(lost.Table); isKnown && isSmallWork(table, table.RowCount()) {
+		f.Level = Note
 	}
 	size := sizeInBrackets(p.schema.Facts, lost.Table)
 	f.Why = "PostgreSQL may then read all of " + schema.DisplayName(lost.Table) + size + "."

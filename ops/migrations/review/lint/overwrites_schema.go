@@ -62,11 +62,9 @@ func (o *overwriteSearch) readSchemaChange() {
 
 func (o *overwriteSearch) callsWritingFunction() bool {
 	search := overwriteSearch{judgedStatement: o.judgedStatement, readFunctions: map[string]bool{}}
-	sqltree.Walk(o.Node, func(n *pg.Node) {
-		if call := n.GetFuncCall(); call != nil {
-			search.readFunctionsWithName(sqltree.UnqualifiedName(call.GetFuncname()))
-		}
-	})
+	for _, call := range listParts[*pg.FuncCall](o.Node) {
+		search.readFunctionsWithName(sqltree.UnqualifiedName(call.GetFuncname()))
+	}
 	return search.mayOverwrite
 }
 
@@ -117,12 +115,6 @@ func (o *overwriteSearch) recordIndirectWrites() {
 		key := o.schema.KeyOfRelation(table)
 		o.plan.indirectWrites[key] = append(o.plan.indirectWrites[key], writes...)
 	}
-	addKey := func(n *pg.Node) {
-		if table := n.GetConstraint().GetPktable(); table != nil {
-			add(table, o.describeCascade(n.GetConstraint()))
-		}
-	}
-
 	switch n := o.Node.GetNode().(type) {
 	case *pg.Node_CreateTrigStmt:
 		add(n.CreateTrigStmt.GetRelation(), describeNewTrigger(n.CreateTrigStmt))
@@ -138,14 +130,15 @@ func (o *overwriteSearch) recordIndirectWrites() {
 		table := n.AlterObjectSchemaStmt.GetRelation()
 		moved := &pg.RangeVar{Schemaname: n.AlterObjectSchemaStmt.GetNewschema(), Relname: table.GetRelname()}
 		add(moved, o.plan.indirectWrites[o.schema.KeyOfRelation(table)]...)
-	case *pg.Node_CreateStmt:
-		sqltree.Walk(o.Node, addKey)
-	case *pg.Node_AlterTableStmt:
-		sqltree.Walk(o.Node, addKey)
-		for _, c := range sqltree.AlterCommands(o.Node) {
-			if slices.Contains(enablingCommands, c.GetSubtype()) {
-				add(n.AlterTableStmt.GetRelation(), catalog.ActiveTrigger{Name: c.GetName(), Events: allWrites.Events})
+	case *pg.Node_CreateStmt, *pg.Node_AlterTableStmt:
+		for _, key := range listParts[*pg.Constraint](o.Node) {
+			if key.GetPktable() != nil {
+				add(key.GetPktable(), o.describeCascade(key))
 			}
+		}
+		for _, c := range listCommands(o.Node, enablingCommands...) {
+			enabled := catalog.ActiveTrigger{Name: c.GetName(), Events: allWrites.Events}
+			add(o.Node.GetAlterTableStmt().GetRelation(), enabled)
 		}
 	}
 }

@@ -57,12 +57,6 @@ type OmittedColumn struct {
 	OmittingIDs, FillingIDs []int64
 }
 
-// isUncalled reports whether the statements prove that nobody calls a dropped function.
-func (c *Comparison) isUncalled(function string) bool {
-	callers, areKnown := c.FunctionCallers[function]
-	return areKnown && len(callers) == 0
-}
-
 // StillWorks reports whether a required column gets a value in each INSERT. Without a table, it reports whether all old calls of a
 // function work. It returns false without a name, and if c is nil.
 func (c *Comparison) StillWorks(table, name string) bool {

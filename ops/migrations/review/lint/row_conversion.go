@@ -15,14 +15,6 @@ import (
 // ConversionFailed is the value in Facts.CountedRows for a query of FactQueries.Conversions that a value made fail.
 const ConversionFailed = -2
 
-// conversion computes the new values of a column in a query. That finds errors for which no condition can count rows.
-type conversion struct {
-	relation *pg.RangeVar // with its schema
-	column   string
-	valueSQL string   // with the cast to the column's type
-	where    *pg.Node // may be nil
-}
-
 // checkConvertedColumn lets PostgreSQL convert the values of a column to its new type.
 func (j *judgedStatement) checkConvertedColumn(change typeChange) (isChecked bool) {
 	name := change.column.Name
@@ -31,11 +23,8 @@ func (j *judgedStatement) checkConvertedColumn(change typeChange) (isChecked boo
 		value = sqltree.ExpressionSQL(change.using)
 	}
 
-	nulls, isKnown := j.checkConversion(conversion{
-		relation: buildRelation(change.table),
-		column:   name,
-		valueSQL: formatCast(value, sqltree.TypeSQL(change.newType)),
-	})
+	valueSQL := formatCast(value, sqltree.TypeSQL(change.newType))
+	nulls, isKnown := j.checkConversion(buildRelation(change.table), nil, name, valueSQL)
 
 	mayBeCut := hasMaxLength(change.to)
 	mayLackValues := change.column.NotNull && nulls > 0
@@ -44,22 +33,22 @@ func (j *judgedStatement) checkConvertedColumn(change typeChange) (isChecked boo
 }
 
 func hasConstraintOn(table schema.Table, column string) bool {
-	for _, index := range table.Indexes {
-		if index.Unique && slices.Contains(slices.Concat(index.Columns, index.ExpressionColumns), column) {
-			return true
-		}
-	}
-
-	return slices.ContainsFunc(table.Constraints, func(c schema.Constraint) bool {
-		return slices.Contains(c.Columns, column)
+	isUnique := slices.ContainsFunc(table.Indexes, func(i schema.Index) bool {
+		return i.Unique && slices.Contains(slices.Concat(i.Columns, i.ExpressionColumns), column)
 	})
+	hasColumn := func(c schema.Constraint) bool { return slices.Contains(c.Columns, column) }
+	return isUnique || slices.ContainsFunc(table.Constraints, hasColumn)
 }
 
-// checkConversion adds a finding if PostgreSQL has refused a value. The finding omits the error, which has that value.
+// checkConversion computes the new values of a column in a query, which finds errors for which no condition can count
+// rows. The relation has its schema, where may be nil, and valueSQL has the cast to the column's type.
+// It adds a finding if PostgreSQL has refused a value. The finding omits the error, which has that value.
 // If the facts lack the result, checkConversion queues the query. nulls is the number of new values that are NULL.
-func (j *judgedStatement) checkConversion(c conversion) (nulls int64, isKnown bool) {
-	key := j.schema.KeyOfRelation(c.relation)
-	query := fmt.Sprintf("SELECT count(*) - count(%s) FROM %s", c.valueSQL, j.formatCurrentRows(c.relation, c.where))
+func (j *judgedStatement) checkConversion(
+	relation *pg.RangeVar, where *pg.Node, column, valueSQL string,
+) (nulls int64, isKnown bool) {
+	key := j.schema.KeyOfRelation(relation)
+	query := fmt.Sprintf("SELECT count(*) - count(%s) FROM %s", valueSQL, j.formatCurrentRows(relation, where))
 	if !j.canConvertBeforePlan(query, key) {
 		return 0, false
 	}
@@ -81,7 +70,7 @@ func (j *judgedStatement) checkConversion(c conversion) (nulls int64, isKnown bo
 	if j.markReportedIfNew("failed conversion", key) {
 		const message = "At least 1 row of %s conflicts: the new value of %s cannot be computed."
 		finding := Finding{Table: key}
-		j.addRelevantFinding(finding.withMessage(message, schema.DisplayName(key), truncateName(c.column)))
+		j.addRelevantFinding(finding.withMessage(message, schema.DisplayName(key), truncateName(column)))
 	}
 	return 0, true
 }
@@ -92,12 +81,7 @@ func (j *judgedStatement) canConvertBeforePlan(query, key string) bool {
 		return false
 	}
 
-	tree, err := pg.Parse(query)
-	if err != nil {
-		return false
-	}
-
-	parsed := tree.GetStmts()[0].GetStmt()
+	parsed := parseStatement(query)
 	if j.mayRunHiddenCode(parsed) || !j.areColumnsAsBeforePlan(key, sqltree.ReferencedColumns(parsed)) {
 		return false
 	}
@@ -106,19 +90,13 @@ func (j *judgedStatement) canConvertBeforePlan(query, key string) bool {
 
 // mayRunHiddenCode reports whether SQL may run the application's functions without naming them, or reach another
 // server: through a view, a foreign table or the constraints of a domain.
-func (j *judgedStatement) mayRunHiddenCode(sql *pg.Node) (mayRun bool) {
-	sqltree.Walk(sql, func(n *pg.Node) {
+func (j *judgedStatement) mayRunHiddenCode(sql *pg.Node) bool {
+	return containsNode(sql, func(n *pg.Node) bool {
 		kind := j.schema.Tables[j.schema.KeyOfRelation(n.GetRangeVar())].Kind
-		if kind == schema.View || kind == schema.ForeignTable {
-			mayRun = true
-		}
-
-		if cast := n.GetTypeCast(); cast != nil {
-			domain := j.schema.Domains[j.schema.TypeKey(cast.GetTypeName())]
-			mayRun = mayRun || domain.HasConstraints
-		}
+		cast := n.GetTypeCast()
+		checksDomain := cast != nil && j.schema.Domains[j.schema.TypeKey(cast.GetTypeName())].HasConstraints
+		return kind == schema.View || kind == schema.ForeignTable || checksDomain
 	})
-	return mayRun
 }
 
 // areColumnsAsBeforePlan is false if the plan has converted or replaced one of the columns. A query would then read

@@ -201,8 +201,8 @@ func (j *judgedStatement) convertValidateToAdd() *pg.Node {
 			clause := &pg.Node{Node: &pg.Node_Constraint{Constraint: con.Clause}}
 			sql = safersql.AlterCommand(table, &pg.AlterTableCmd{Subtype: pg.AlterTableType_AT_AddConstraint, Def: clause})
 		}
-		if tree, err := pg.Parse(strings.TrimSuffix(strings.TrimSuffix(sql, ";"), " NOT VALID")); err == nil {
-			return tree.GetStmts()[0].GetStmt()
+		if added := parseStatement(strings.TrimSuffix(strings.TrimSuffix(sql, ";"), " NOT VALID")); added != nil {
+			return added
 		}
 	}
 	return j.Node
@@ -213,18 +213,22 @@ var harmlessFunctions = []string{
 	"count", "max", "min", "row_number", "rank", "gen_random_uuid", "random", "clock_timestamp", "pg_sequence_last_value",
 }
 
+// isHarmlessCall reports whether a call is cheap and changes nothing. It is true for nil.
+func isHarmlessCall(call *pg.FuncCall) bool {
+	name := sqltree.UnqualifiedName(call.GetFuncname())
+	return name == "" || slices.Contains(harmlessFunctions, name) || schema.IsStableFunction(name)
+}
+
 // canCountRowsBeforePlan reports whether dbbot may run the query before the plan: its tables are as they were before the plan, and the
 // query runs only PostgreSQL's own code.
 func (j *judgedStatement) canCountRowsBeforePlan(r rowcheck.Requirement) bool {
-	tree, err := pg.Parse(r.OffendingRowsSQL)
-	if err != nil || j.schema.RanUnknownCode() {
+	query := parseStatement(r.OffendingRowsSQL)
+	if query == nil || j.schema.RanUnknownCode() {
 		return false
 	}
 	canRun := true
 	var customColumns []schema.Column // their type may run other code
-	query := tree.GetStmts()[0].GetStmt()
-	var withQueries []string
-	sqltree.Walk(query, func(n *pg.Node) { withQueries = append(withQueries, n.GetCommonTableExpr().GetCtename()) })
+	withQueries := ops.Map(listParts[*pg.CommonTableExpr](query), (*pg.CommonTableExpr).GetCtename)
 	sqltree.Walk(query, func(n *pg.Node) {
 		relation := n.GetRangeVar()
 		if relation == nil || relation.GetSchemaname() == "" && slices.Contains(withQueries, relation.GetRelname()) {
@@ -243,15 +247,10 @@ func (j *judgedStatement) canCountRowsBeforePlan(r rowcheck.Requirement) bool {
 	})
 	customValues := j.findCustomValues(query, customColumns)
 	isCustom := func(n *pg.Node) bool { return customValues[n] }
-	sqltree.Walk(query, func(n *pg.Node) {
-		functionName := n.GetFuncCall().GetFuncname()
-		function := sqltree.UnqualifiedName(functionName)
-		canRun = canRun && (function == "" || slices.Contains(harmlessFunctions, function) || schema.IsStableFunction(function))
-		name := sqltree.StringValues(slices.Concat(functionName, n.GetAExpr().GetName())) // of a function or an operator
-		if len(name) > 0 || n.GetTypeCast() != nil {
-			isSystemCode := len(name) < 2 || name[0] == schema.SystemSchema
-			canRun = canRun && isSystemCode && !containsNode(n, isCustom)
-		}
+	return canRun && !containsNode(query, func(n *pg.Node) bool {
+		name := sqltree.StringValues(slices.Concat(n.GetFuncCall().GetFuncname(), n.GetAExpr().GetName()))
+		runsCode := len(name) > 0 || n.GetTypeCast() != nil // a function, an operator or a cast
+		isOfOtherSchema := len(name) > 1 && name[0] != schema.SystemSchema
+		return !isHarmlessCall(n.GetFuncCall()) || isOfOtherSchema || (runsCode && containsNode(n, isCustom))
 	})
-	return canRun
 }

@@ -7,6 +7,7 @@ import (
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrations/rowcheck"
 	"github.com/dbbot/dbbot/ops/pg/sqltree"
@@ -60,10 +61,8 @@ func (w *writeCheck) mayInsertVariable(rows []*pg.Node) bool {
 }
 
 func (w *writeCheck) countExistingKeys(statement *pg.InsertStmt, rows []*pg.Node, names []string) {
-	isOmitted := func(column string) bool { return !slices.Contains(names, column) }
-
 	for _, key := range w.listUniqueKeys(names) {
-		if slices.ContainsFunc(key, isOmitted) {
+		if omitted := ops.Subtract(key, names); len(omitted) > 0 {
 			w.isIncomplete = true
 			continue
 		}
@@ -79,11 +78,9 @@ func (w *writeCheck) countExistingKeys(statement *pg.InsertStmt, rows []*pg.Node
 		}
 
 		oldRows := w.formatCurrentRows(buildRelation(w.key), nil)
-		w.countConflicts(rowcheck.Requirement{
-			OffendingRowsSQL: fmt.Sprintf("SELECT %s FROM %s WHERE (%[1]s) IN (%[3]s)", columns, oldRows, newKeys),
-			Problem:          "the INSERT has the same " + columns,
-			Table:            w.key,
-		})
+		query := fmt.Sprintf("SELECT %s FROM %s WHERE (%[1]s) IN (%[3]s)", columns, oldRows, newKeys)
+		problem := "the INSERT has the same " + columns
+		w.countConflicts(rowcheck.Requirement{OffendingRowsSQL: query, Problem: problem, Table: w.key})
 	}
 }
 

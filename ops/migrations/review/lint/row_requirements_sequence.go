@@ -22,16 +22,13 @@ const (
 	repeatedNumbersText = "INSERT fails with a duplicate key until the sequence has passed them."
 )
 
-// checkSequenceReturnsExisting finds rows that already use the next numbers of a sequence. PostgreSQL accepts the statement, but a later INSERT
-// fails. If the file sets the sequence again, only the last statement counts.
-func checkSequenceReturnsExisting(s *judgedStatement) {
-	requirements := append(s.sequenceRequirements(), s.insertedNumberRequirements()...)
-	if len(requirements) == 0 || s.findLastSequenceStart() > s.index {
-		return
-	}
-	for _, r := range requirements {
-		r.IsOptional = true
-		s.reportOffendingRowsOrQueueCount(r)
+// reportRepeatedNumbers counts rows that already use the next numbers of a sequence. PostgreSQL accepts the statement,
+// but a later INSERT fails. If the file sets the sequence again, only the last statement counts.
+func (j *judgedStatement) reportRepeatedNumbers(key, column, query, insert string) {
+	if j.findLastSequenceStart() <= j.index {
+		r := rowcheck.Requirement{OffendingRowsSQL: query, Table: key, IsOptional: true}
+		r.Problem = fmt.Sprintf("the sequence will return their %s again, so that %s fails", column, insert)
+		j.reportOffendingRowsOrQueueCount(r)
 	}
 }
 
@@ -46,8 +43,8 @@ func lastValueSQL(sequenceKey string) string {
 	return "coalesce(pg_catalog.pg_sequence_last_value(" + ops.QuoteLiteral(sqltree.TableSQL(schema.SplitKey(sequenceKey))) + "), 0)"
 }
 
-// insertedNumberRequirements finds numbers in an INSERT that the sequence of their column has not returned yet.
-func (j *judgedStatement) insertedNumberRequirements() (requirements []rowcheck.Requirement) {
+// checkInsertedNumbers finds numbers in an INSERT that the sequence of their column has not returned yet.
+func checkInsertedNumbers(j *judgedStatement) {
 	key := j.schema.KeyOfRelation(j.Node.GetInsertStmt().GetRelation())
 	rows, names := j.insertedRows()
 	for i, name := range names {
@@ -63,36 +60,27 @@ func (j *judgedStatement) insertedNumberRequirements() (requirements []rowcheck.
 			}
 		}
 		if len(numbers) > 0 {
-			requirements = append(requirements, rowcheck.Requirement{
-				OffendingRowsSQL: "SELECT n FROM (VALUES " + strings.Join(numbers, ", ") + ") new (n) WHERE n > " + lastValueSQL(c.Sequence),
-				Problem:          "the sequence will return their " + truncateName(name) + " again, so that a later INSERT fails",
-				Table:            key,
-			})
+			values := "(VALUES " + strings.Join(numbers, ", ") + ") new (n)"
+			query := "SELECT n FROM " + values + " WHERE n > " + lastValueSQL(c.Sequence)
+			j.reportRepeatedNumbers(key, truncateName(name), query, "a later INSERT")
 		}
 	}
-	return requirements
 }
 
-func (j *judgedStatement) sequenceRequirements() []rowcheck.Requirement {
-	restarted := j.findRestartedSequence()
+func checkRestartedSequence(s *judgedStatement) {
+	restarted := s.findRestartedSequence()
 	if restarted.nextValueSQL == "" {
-		return nil
+		return
 	}
-	for key, t := range j.schema.Tables {
-		for _, c := range t.Columns {
-			if !restarted.belongsTo(key, c) {
-				continue
-			}
-			table, column := sqltree.TableSQL(schema.SplitKey(key)), sqltree.QuoteIdentifier(c.Name)
-			query := fmt.Sprintf("SELECT %s FROM %s WHERE %s >= (%s)", column, table, column, restarted.nextValueSQL)
-			return []rowcheck.Requirement{{
-				OffendingRowsSQL: query,
-				Problem:          "the sequence will return their " + truncateName(c.Name) + " again, so that the next INSERT fails",
-				Table:            key,
-			}}
+	for key, t := range s.schema.Tables {
+		c, isFound := ops.Find(t.Columns, func(c schema.Column) bool { return restarted.belongsTo(key, c) })
+		if isFound {
+			query := fmt.Sprintf("SELECT %s FROM %s WHERE %[1]s >= (%[3]s)",
+				sqltree.QuoteIdentifier(c.Name), formatTableKey(key), restarted.nextValueSQL)
+			s.reportRepeatedNumbers(key, truncateName(c.Name), query, "the next INSERT")
+			return
 		}
 	}
-	return nil
 }
 
 // restartedSequence is a sequence to which a statement gives another next value. The statement names either the sequence or its column.
@@ -163,9 +151,8 @@ func restartValueSQL(options []*pg.Node) string {
 		return ""
 	case option.GetArg() == nil:
 		return "1"
-	}
-	if number := option.GetArg().GetInteger(); number != nil {
-		return strconv.Itoa(int(number.GetIval()))
+	case option.GetArg().GetInteger() != nil:
+		return strconv.Itoa(int(option.GetArg().GetInteger().GetIval()))
 	}
 	return option.GetArg().GetFloat().GetFval() // a number that does not fit into 32 bits
 }
@@ -183,9 +170,6 @@ func (j *judgedStatement) insertedRows() (rows []*pg.Node, names []string) {
 	if len(names) == 0 {
 		names = ops.Map(j.schema.Tables[j.schema.KeyOfRelation(n.GetRelation())].Columns, func(c schema.Column) string { return c.Name })
 	}
-	tree, err := pg.Parse(j.Text) // the node has only the first row
-	if err != nil {
-		return nil, names
-	}
-	return tree.GetStmts()[0].GetStmt().GetInsertStmt().GetSelectStmt().GetSelectStmt().GetValuesLists(), names
+	whole := parseStatement(j.Text) // the node has only the first row
+	return whole.GetInsertStmt().GetSelectStmt().GetSelectStmt().GetValuesLists(), names
 }

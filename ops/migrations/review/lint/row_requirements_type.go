@@ -72,11 +72,7 @@ type typeCondition struct {
 }
 
 func (j *judgedStatement) checkTypeChanges() {
-	for _, command := range sqltree.AlterCommands(j.Node) {
-		if command.GetSubtype() != pg.AlterTableType_AT_AlterColumnType {
-			continue
-		}
-
+	for _, command := range listCommands(j.Node, pg.AlterTableType_AT_AlterColumnType) {
 		table := j.alteredTable()
 		column, isKnown := j.schema.Tables[table].Column(command.GetName())
 		definition := command.GetDef().GetColumnDef()

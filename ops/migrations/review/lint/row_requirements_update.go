@@ -101,12 +101,7 @@ func (w *writeCheck) checkAssignment(statement *pg.UpdateStmt, target *pg.ResTar
 		w.countConflictsIn(w.key, filterRows(uncutValues, tooLong.sql), tooLong.requirement.Problem)
 	}
 
-	_, isKnown := w.checkConversion(conversion{
-		relation: statement.GetRelation(),
-		column:   column.Name,
-		valueSQL: castValue,
-		where:    where,
-	})
+	_, isKnown := w.checkConversion(statement.GetRelation(), where, column.Name, castValue)
 	callsFunction := containsNode(where, func(n *pg.Node) bool { return n.GetFuncCall() != nil })
 	cannotFail := alwaysFits && !callsFunction && !w.hasFallibleCast(where)
 	if !isKnown && !cannotFail {

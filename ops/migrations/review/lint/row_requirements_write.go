@@ -84,12 +84,7 @@ func (j *judgedStatement) listSourceTables() (keys []string) {
 }
 
 func (j *judgedStatement) canCountWrite(sources []string) bool {
-	with := cmp.Or(
-		j.Node.GetInsertStmt().GetWithClause(),
-		j.Node.GetUpdateStmt().GetWithClause(),
-		j.Node.GetDeleteStmt().GetWithClause(),
-	)
-	if with != nil || len(j.plan.writeQueries) >= maxCountQueries {
+	if findWithClause(j.Node) != nil || len(j.plan.writeQueries) >= maxCountQueries {
 		return false
 	}
 	return !slices.ContainsFunc(sources, j.schema.HaveRowsChanged) && !j.mayRunHiddenCode(j.Node)
@@ -126,11 +121,6 @@ func (w *writeCheck) castToColumn(value *pg.Node, name string) string {
 	return formatCast(sqltree.ExpressionSQL(value), cmp.Or(domain.Type, column.Type))
 }
 
-// isDeferred reports whether later statements can still correct the rows that a constraint refuses.
-func (w *writeCheck) isDeferred(c schema.Constraint) bool {
-	return c.Deferred || c.Deferrable && w.transaction.allDeferred
-}
-
 // listUniqueKeys returns the columns of the unique indexes that use a written column, and whose keys can be compared.
 func (w *writeCheck) listUniqueKeys(written []string) (keys [][]string) {
 	for _, index := range w.table.Indexes {
@@ -140,7 +130,7 @@ func (w *writeCheck) listUniqueKeys(written []string) (keys [][]string) {
 
 		constraint, _ := w.table.Constraint(index.Name)
 		hasExpression := slices.Contains(index.Columns, "")
-		if !index.Valid || index.Partial || hasExpression || w.isDeferred(constraint) {
+		if !index.Valid || index.Partial || hasExpression || w.transaction.isDeferred(constraint) {
 			w.isIncomplete = true
 			continue
 		}
@@ -172,7 +162,8 @@ func listReferencedColumns(foreignKey schema.Constraint) []string {
 
 // canCountReferences is false for a key within one table, because the statement may write both rows.
 func (w *writeCheck) canCountReferences(table string, foreignKey schema.Constraint) bool {
-	return foreignKey.ReferencedTable != table && !w.isDeferred(foreignKey) && listReferencedColumns(foreignKey) != nil
+	isDeferred := w.transaction.isDeferred(foreignKey)
+	return foreignKey.ReferencedTable != table && !isDeferred && listReferencedColumns(foreignKey) != nil
 }
 
 // buildReferenceCondition returns the condition under which a row o refers to a row r.

@@ -32,14 +32,13 @@ func (j *judgedStatement) recordRowChanges() {
 	}
 
 	n := j.schema.AddSchemasToNames(j.Node)
-	insert := n.GetInsertStmt()
-	changed := j.schema.KeyOfRelation(cmp.Or(n.GetUpdateStmt().GetRelation(), n.GetDeleteStmt().GetRelation(), insert.GetRelation()))
+	changed := j.schema.KeyOfRelation(findWrittenRelation(n))
 	for _, l := range j.locks {
 		if l.Mode != locking.RowExclusive {
 			continue
 		}
 		c := j.plan.rowChanges[l.Relation]
-		if insert != nil {
+		if n.GetInsertStmt() != nil {
 			c.hasInserts = true
 		} else {
 			c.statements = append(c.statements, n)
@@ -52,12 +51,11 @@ func (j *judgedStatement) recordRowChanges() {
 }
 
 func canSimulateChange(n *pg.Node) bool {
-	u, insert := n.GetUpdateStmt(), n.GetInsertStmt()
-	isUpsert := insert.GetOnConflictClause().GetAction() == pg.OnConflictAction_ONCONFLICT_UPDATE
-	if isUpsert || cmp.Or(u.GetWithClause(), insert.GetWithClause(), n.GetDeleteStmt().GetWithClause()) != nil {
+	isUpsert := n.GetInsertStmt().GetOnConflictClause().GetAction() == pg.OnConflictAction_ONCONFLICT_UPDATE
+	if isUpsert || (n.GetSelectStmt() == nil && findWithClause(n) != nil) {
 		return false
 	}
-	return !slices.ContainsFunc(u.GetTargetList(), func(target *pg.Node) bool {
+	return !slices.ContainsFunc(n.GetUpdateStmt().GetTargetList(), func(target *pg.Node) bool {
 		t := target.GetResTarget()
 		return len(t.GetIndirection()) > 0 || t.GetVal().GetMultiAssignRef() != nil || t.GetVal().GetSetToDefault() != nil
 	})

@@ -178,36 +178,24 @@ func applyAllowComments(findings []Finding, step ParsedStep) []Finding {
 				isUsed = true
 			}
 		}
-		if problem := allowCommentProblem(a, isUsed); problem != "" {
-			level := Warning
-			if a.Reason != "" && isRuleName(a.Rule) { // the comment is only superfluous
-				level = Note
-			}
-			findings = append(findings, Finding{
-				Rule: "allow", Level: level, Statement: a.Statement, Line: a.Line, Message: problem,
-				Why: "The comment has no effect.", SaferSQL: "-- dbbot:allow <rule> <reason>",
-			})
+		f := Finding{Rule: "allow", Level: Warning, Statement: a.Statement, Line: a.Line}
+		f.Why = "The comment has no effect."
+		f.SaferSQL = "-- dbbot:allow <rule> <reason>"
+		name := ops.PrintableName(a.Rule)
+		switch _, isRule := findRule(a.Rule); {
+		case !isRule:
+			f.Message = fmt.Sprintf("dbbot:allow in line %d names a rule that does not exist: %s.", a.Line, name)
+		case a.Reason == "":
+			f.Message = fmt.Sprintf("dbbot:allow %s in line %d gives no reason.", name, a.Line)
+		case isUsed:
+			continue
+		default: // the comment is only superfluous
+			f.Level = Note
+			f.Message = fmt.Sprintf("dbbot:allow %s in line %d: the rule finds nothing there.", name, a.Line)
 		}
+		findings = append(findings, f)
 	}
 	return findings
-}
-
-func isRuleName(name string) bool {
-	_, isFound := findRule(name)
-	return isFound
-}
-
-func allowCommentProblem(a script.AllowComment, isUsed bool) string {
-	name := ops.PrintableName(a.Rule)
-	switch {
-	case !isRuleName(a.Rule):
-		return fmt.Sprintf("dbbot:allow in line %d names a rule that does not exist: %s.", a.Line, name)
-	case a.Reason == "":
-		return fmt.Sprintf("dbbot:allow %s in line %d gives no reason.", name, a.Line)
-	case !isUsed:
-		return fmt.Sprintf("dbbot:allow %s in line %d: the rule finds nothing there.", name, a.Line)
-	}
-	return ""
 }
 
 type rule struct {
@@ -336,14 +324,20 @@ func levelBySize(t schema.Table) (level Level, matters bool) {
 
 func checkAlterCommands(judge func(s *judgedStatement, table string, c *pg.AlterTableCmd), kinds ...pg.AlterTableType) func(*judgedStatement) {
 	return func(s *judgedStatement) {
-		a := s.Node.GetAlterTableStmt()
-		for _, s.command = range sqltree.AlterCommands(s.Node) {
-			if a.GetObjtype() == pg.ObjectType_OBJECT_TABLE && slices.Contains(kinds, s.command.GetSubtype()) {
-				judge(s, s.alteredTable(), s.command)
-			}
+		if s.Node.GetAlterTableStmt().GetObjtype() != pg.ObjectType_OBJECT_TABLE {
+			return
+		}
+		for _, s.command = range listCommands(s.Node, kinds...) {
+			judge(s, s.alteredTable(), s.command)
 		}
 		s.command = nil
 	}
+}
+
+// listCommands returns the commands of an ALTER TABLE that have one of the kinds.
+func listCommands(n *pg.Node, kinds ...pg.AlterTableType) []*pg.AlterTableCmd {
+	hasKind := func(c *pg.AlterTableCmd) bool { return slices.Contains(kinds, c.GetSubtype()) }
+	return ops.Filter(sqltree.AlterCommands(n), hasKind)
 }
 
 // checkWithQueriesToo also applies a rule to each UPDATE and DELETE in the statement's WITH clause.
@@ -351,10 +345,8 @@ func checkWithQueriesToo(judge func(*judgedStatement)) func(*judgedStatement) {
 	return func(s *judgedStatement) {
 		judge(s)
 
-		whole, n := s.Statement, s.Node
-		with := cmp.Or(n.GetSelectStmt().GetWithClause(), n.GetInsertStmt().GetWithClause(),
-			n.GetUpdateStmt().GetWithClause(), n.GetDeleteStmt().GetWithClause())
-		for _, query := range with.GetCtes() {
+		whole := s.Statement
+		for _, query := range findWithClause(whole.Node).GetCtes() {
 			s.Node, s.Text = query.GetCommonTableExpr().GetCtequery(), "" // the planner's estimate is for the whole text
 			judge(s)
 		}

@@ -8,6 +8,7 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/safersql"
@@ -26,8 +27,7 @@ func checkManyChangedRows(s *judgedStatement) {
 		return
 	}
 
-	isNew := func(column string) bool { return slices.Contains(s.plan.addedColumns, column) }
-	fillsNewColumn := s.Tag == "UPDATE" && slices.ContainsFunc(assignedColumns(s.Node), isNew)
+	fillsNewColumn := s.Tag == "UPDATE" && ops.ContainsAny(assignedColumns(s.Node), s.plan.addedColumns)
 	rows, isEstimated := s.findRowEstimate(key)
 	message, isSlow := "%s %s about %s of %s, as PostgreSQL estimates.", s.work.Duration >= MinWarningWait
 	counted, isCounted, isShared := s.countChangedRows(key)
@@ -139,10 +139,9 @@ func (j *judgedStatement) isBatch() bool {
 		_, isColumn := j.schema.Tables[key].Column(name)
 		return !isColumn || slices.Contains(j.schema.Tables[key].PrimaryKey(), name)
 	})
-	sqltree.Walk(j.Node, func(n *pg.Node) {
+	return isLimited || containsNode(j.Node, func(n *pg.Node) bool {
 		limit := n.GetSelectStmt().GetLimitCount()
 		rows := limit.GetAConst().GetIval().GetIval()
-		isLimited = isLimited || limit.GetColumnRef() != nil || rows > 1 && rows <= smallTableRows
+		return limit.GetColumnRef() != nil || (rows > 1 && rows <= smallTableRows)
 	})
-	return isLimited
 }

@@ -2,14 +2,16 @@ package lint
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
-	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/pg/effects"
 	"github.com/dbbot/dbbot/ops/pg/sqltree"
 )
 
@@ -33,52 +35,44 @@ type catalogueRequirement struct {
 	isTablePart bool // a statement that does not name the object may remove it, for example DROP TABLE
 }
 
+type knownObject struct{ exists, isTablePart bool }
+
 // findCatalogueConflict finds a policy, trigger, role, enum value or type that exists already or is missing. The facts do not
 // have these objects, so dbbot counts them together with the conflicting rows.
 func (j *judgedStatement) findCatalogueConflict() (f Finding) {
 	if j.IsConditional || j.HandledErrors != "" { // afterwards, the object is as the statement wants it
 		for _, r := range ops.Filter(j.catalogueRequirements(), func(r catalogueRequirement) bool { return r.use != needsObject }) {
-			j.plan.selectKnownObjects(r)[r.query] = r.use == createsObject
+			j.plan.recordObject(r)
 		}
 		return f
 	}
 
 	for _, r := range j.catalogueRequirements() {
-		known := j.plan.selectKnownObjects(r)
-		exists, isKnown := known[r.query]
+		known, isKnown := j.plan.knownObjects[r.query]
 		mayBeChanged := r.name != "" && j.schema.MayHaveCreated(r.name) || r.isTablePart && j.plan.hasRemovedParts
 		if !isKnown && mayBeChanged {
 			continue
 		}
 		if !isKnown {
-			exists, isKnown = j.readOrQueueExistence(r.query)
+			known.exists, isKnown = j.readOrQueueExistence(r.query)
 		}
 		mustExist := r.use != createsObject
-		if isKnown && exists != mustExist && f.Message == "" {
+		if isKnown && known.exists != mustExist && f.Message == "" {
 			state := " does not exist."
-			if exists {
+			if known.exists {
 				state = " already exists."
 			}
 			message := cmp.Or(r.problem, r.description+state)
-			f = Finding{Message: message, SaferSQL: r.saferSQL, alreadyExists: exists}
+			f = Finding{Message: message, SaferSQL: r.saferSQL, alreadyExists: known.exists}
 		}
-		known[r.query] = r.use != dropsObject
+		j.plan.recordObject(r)
 	}
 	return f
 }
 
-// recordCatalogueChanges is for a statement that PostgreSQL has accepted in a rehearsal.
-func (j *judgedStatement) recordCatalogueChanges() {
-	for _, r := range j.catalogueRequirements() {
-		j.plan.selectKnownObjects(r)[r.query] = r.use != dropsObject
-	}
-}
-
-func (p *planCheck) selectKnownObjects(r catalogueRequirement) map[string]bool {
-	if r.isTablePart {
-		return p.knownTableParts
-	}
-	return p.knownObjects
+// recordObject notes whether the object exists after its statement has succeeded.
+func (p *planCheck) recordObject(r catalogueRequirement) {
+	p.knownObjects[r.query] = knownObject{exists: r.use != dropsObject, isTablePart: r.isTablePart}
 }
 
 // objectsWithParts are the kinds of objects that take other objects with them, even without CASCADE.
@@ -91,7 +85,7 @@ func (p *planCheck) recordRemovedParts(n *pg.Node) {
 	isMoved := n.GetRenameStmt() != nil || n.GetAlterObjectSchemaStmt() != nil
 	if dropsParts || isMoved || sqltree.HasAlterCommand(n, pg.AlterTableType_AT_DropColumn) {
 		p.hasRemovedParts = true
-		clear(p.knownTableParts)
+		maps.DeleteFunc(p.knownObjects, func(_ string, o knownObject) bool { return o.isTablePart })
 	}
 }
 
@@ -122,7 +116,7 @@ func (j *judgedStatement) catalogueRequirements() (requirements []catalogueRequi
 		requirements = append(requirements, namedRequirement(needsObject, "The trigger function",
 			"pg_proc WHERE prorettype = 'pg_catalog.trigger'::pg_catalog.regtype AND proname", sqltree.UnqualifiedName(n.CreateTrigStmt.GetFuncname())))
 	case *pg.Node_DropStmt:
-		requirements = append(j.droppedTablePartRequirements(n.DropStmt), droppedFunctionRequirements(n.DropStmt)...)
+		requirements = j.dropRequirements()
 	case *pg.Node_AlterEnumStmt:
 		requirements = enumValueRequirements(n.AlterEnumStmt)
 	case *pg.Node_CreatePublicationStmt:
@@ -172,23 +166,23 @@ func (j *judgedStatement) tablePartRequirement(use objectUse, table *pg.RangeVar
 	}
 }
 
-func (j *judgedStatement) droppedTablePartRequirements(d *pg.DropStmt) (requirements []catalogueRequirement) {
-	newRequirement := j.policyRequirement
-	switch d.GetRemoveType() {
-	case pg.ObjectType_OBJECT_POLICY:
-	case pg.ObjectType_OBJECT_TRIGGER:
-		newRequirement = j.triggerRequirement
-	default:
-		return nil
-	}
-	for _, o := range d.GetObjects() {
-		table, name := sqltree.SplitObjectOfTable(o)
-		if table.GetRelname() == "" {
+// dropRequirements is for functions, policies and triggers.
+func (j *judgedStatement) dropRequirements() (requirements []catalogueRequirement) {
+	for _, e := range effects.OfTree(j.Node) {
+		var r catalogueRequirement
+		switch {
+		case e.Object == pg.ObjectType_OBJECT_FUNCTION && !e.IsOptional:
+			r = namedRequirement(needsObject, "The function", "pg_proc WHERE proname", e.Name)
+		case e.Object == effects.Policy:
+			r = j.policyRequirement(dropsObject, e.Table, e.Name)
+		case e.Object == effects.Trigger:
+			r = j.triggerRequirement(dropsObject, e.Table, e.Name)
+		default:
 			continue
 		}
-		r := newRequirement(dropsObject, table, name)
-		if d.GetMissingOk() {
-			j.plan.knownTableParts[r.query] = false
+
+		if e.IsOptional {
+			j.plan.recordObject(r)
 		} else {
 			requirements = append(requirements, r)
 		}
@@ -204,8 +198,8 @@ func (j *judgedStatement) roleAndTypeRequirements() (requirements []catalogueReq
 	if j.Node.GetDropRoleStmt() != nil {
 		return nil
 	}
-	sqltree.WalkMessages(j.Node.ProtoReflect(), func(m protoreflect.Message) {
-		switch m := m.Interface().(type) {
+	for _, part := range listParts[proto.Message](j.Node) {
+		switch m := part.(type) {
 		case *pg.RoleSpec:
 			if m.GetRoletype() == pg.RoleSpecType_ROLESPEC_CSTRING {
 				requirements = append(requirements, roleRequirement(needsObject, m.GetRolename()))
@@ -213,19 +207,17 @@ func (j *judgedStatement) roleAndTypeRequirements() (requirements []catalogueReq
 		case *pg.FuncCall:
 			name := sqltree.UnqualifiedName(m.GetFuncname())
 			isAnalyzed := j.schema.ResolvesNamesAsBeforePlan(j.Node) // by findAnalysisError
-			if !isAnalyzed && !schema.IsStableFunction(name) && !slices.Contains(harmlessFunctions, name) {
+			if !isAnalyzed && !isHarmlessCall(m) {
 				requirements = append(requirements, namedRequirement(needsObject, "The function", "pg_proc WHERE proname", name))
 			}
 		case *pg.ColumnDef:
 			name := sqltree.UnqualifiedTypeName(m.GetTypeName())
 			if name != "" && sqltree.SerialTypes[name] == "" && !slices.Contains(systemTypes, name) {
-				requirements = append(requirements, catalogueRequirement{
-					query: "SELECT FROM pg_catalog.pg_type WHERE typname = " + ops.QuoteLiteral(name),
-					use:   needsObject, description: "The type " + truncateName(name), name: name,
-				})
+				r := namedRequirement(needsObject, "The type", "pg_type WHERE typname", name)
+				requirements = append(requirements, r)
 			}
 		}
-	})
+	}
 	return requirements
 }
 
@@ -268,65 +260,50 @@ func checkNewEnumValue(s *judgedStatement) {
 		})
 		return
 	}
-	for _, use := range s.findTypedConstants() {
-		if typeName, isNew := s.transaction.newEnumValues[use.value]; isNew && typeName == use.typeName {
-			f := Finding{SaferSQL: saferSQL}.withMessage("The file that adds the value %s to the enum %s also uses it.",
-				truncateName(use.value), truncateName(typeName))
-			if !s.transaction.isOpen {
-				f.Level = Warning
-				f.Why = "dbbot commits the value first. The migration tool itself fails there (55P04), for example in a new database."
-			}
-			s.addRelevantFinding(f)
-			return
+	if value := s.findUsedEnumValue(); value != "" {
+		f := Finding{SaferSQL: saferSQL}.withMessage("The file that adds the value %s to the enum %s also uses it.",
+			truncateName(value), truncateName(s.transaction.newEnumValues[value]))
+		if !s.transaction.isOpen {
+			f.Level = Warning
+			f.Why = "dbbot commits the value first. " +
+				"The migration tool itself fails there (55P04), for example in a new database."
 		}
+		s.addRelevantFinding(f)
 	}
 }
 
-// typedConstant is a string that PostgreSQL converts to a type.
-type typedConstant struct{ value, typeName string }
-
-// findTypedConstants returns the strings in a statement whose type follows from a cast or from a column.
-func (j *judgedStatement) findTypedConstants() (constants []typedConstant) {
-	tables := map[string]bool{}
-	sqltree.WalkMessages(j.Node.ProtoReflect(), func(m protoreflect.Message) {
-		if r, isRelation := m.Interface().(*pg.RangeVar); isRelation {
-			tables[j.schema.KeyOfRelation(r)] = true
+// findUsedEnumValue returns a new value of an enum that the statement casts to it, or gives to a column of that type.
+func (j *judgedStatement) findUsedEnumValue() (used string) {
+	visit := func(typeName string, value *pg.Node) {
+		text := sqltree.StringConstant(value)
+		if typeName != "" && j.transaction.newEnumValues[text] == typeName {
+			used = cmp.Or(used, text)
 		}
-	})
-	columnType := func(name string) string {
-		for key := range tables {
-			if c, found := j.schema.Tables[key].Column(name); found {
-				_, typeName := schema.SplitKey(c.TypeKey)
-				return typeName
+	}
+	tables := ops.SortedUnique(ops.Map(listParts[*pg.RangeVar](j.Node), j.schema.KeyOfRelation))
+	visitColumn := func(name string, value *pg.Node) {
+		for _, key := range tables {
+			if column, isFound := j.schema.Tables[key].Column(name); isFound {
+				_, typeName := schema.SplitKey(column.TypeKey)
+				visit(typeName, value)
+				return
 			}
 		}
-		return ""
 	}
-	add := func(typeName string, value *pg.Node) {
-		if text := sqltree.StringConstant(value); text != "" && typeName != "" {
-			constants = append(constants, typedConstant{text, typeName})
-		}
-	}
-	visitTypedValues(j.Node, columnType, add)
-	return constants
-}
 
-// visitTypedValues calls visit for the values in a statement whose type follows from a cast or from a column.
-func visitTypedValues(statement *pg.Node, columnType func(string) string, visit func(typeName string, value *pg.Node)) {
-	for _, c := range sqltree.AlterCommands(statement) {
-		if c.GetSubtype() == pg.AlterTableType_AT_ColumnDefault {
-			visit(columnType(c.GetName()), c.GetDef())
-		}
+	for _, c := range listCommands(j.Node, pg.AlterTableType_AT_ColumnDefault) {
+		visitColumn(c.GetName(), c.GetDef())
 	}
-	sqltree.VisitColumnValues(statement, func(column string, value *pg.Node) { visit(columnType(column), value) })
-	sqltree.WalkMessages(statement.ProtoReflect(), func(m protoreflect.Message) {
-		switch m := m.Interface().(type) {
+	sqltree.VisitColumnValues(j.Node, visitColumn)
+	for _, part := range listParts[proto.Message](j.Node) {
+		switch part := part.(type) {
 		case *pg.TypeCast:
-			visit(sqltree.UnqualifiedTypeName(m.GetTypeName()), m.GetArg())
+			visit(sqltree.UnqualifiedTypeName(part.GetTypeName()), part.GetArg())
 		case *pg.ColumnDef:
-			for _, con := range m.GetConstraints() {
-				visit(sqltree.UnqualifiedTypeName(m.GetTypeName()), con.GetConstraint().GetRawExpr())
+			for _, con := range part.GetConstraints() {
+				visit(sqltree.UnqualifiedTypeName(part.GetTypeName()), con.GetConstraint().GetRawExpr())
 			}
 		}
-	})
+	}
+	return used
 }

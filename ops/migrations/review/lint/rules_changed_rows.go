@@ -31,13 +31,8 @@ func checkMissingWhere(s *judgedStatement) {
 		}
 		s.addRelevantFinding(f.withMessage("UPDATE changes every row of %s.", schema.DisplayName(key)))
 	case s.schema.ExistedBeforePlan(key):
-		s.addRelevantFinding(Finding{
-			Table:     key,
-			LosesData: true,
-			Level:     Severe,
-			Message:   "DELETE deletes every row of " + schema.DisplayName(key) + ".",
-			Why:       "Only a backup has them afterwards.",
-		})
+		f := Finding{Table: key, LosesData: true, Level: Severe, Why: "Only a backup has them afterwards."}
+		s.addRelevantFinding(f.withMessage("DELETE deletes every row of %s.", schema.DisplayName(key)))
 	}
 }
 
@@ -60,14 +55,10 @@ func changesEveryRow(n *pg.Node) bool {
 
 // namesTable reports whether a column of the table, or one without the name of its table, is in the expressions.
 func namesTable(table string, expressions []*pg.Node) bool {
-	isNamed := false
-	for _, e := range expressions {
-		sqltree.Walk(e, func(n *pg.Node) {
-			fields := sqltree.StringValues(n.GetColumnRef().GetFields())
-			isNamed = isNamed || len(fields) == 1 || len(fields) > 1 && fields[len(fields)-2] == table
-		})
-	}
-	return isNamed
+	return containsNode(pg.MakeListNode(expressions), func(n *pg.Node) bool {
+		fields := sqltree.StringValues(n.GetColumnRef().GetFields())
+		return len(fields) == 1 || (len(fields) > 1 && fields[len(fields)-2] == table)
+	})
 }
 
 // holdsForAllIDs recognizes conditions such as id > 0, with which people satisfy tools that demand a condition.
@@ -148,8 +139,7 @@ func (j *judgedStatement) overwritesValues(key string, u *pg.UpdateStmt) bool {
 // keptValuesInRehearsal reports whether the whole plan has changed no value of these columns except NULL, on real rows.
 func (j *judgedStatement) keptValuesInRehearsal(key string, columns []string) bool {
 	counts := j.file.Rehearsal.Effects.findCounts(key)
-	isOverwritten := func(column string) bool { return !slices.Contains(counts.KeptColumns, column) }
-	return counts.RowsBefore > 0 && counts.Removed == 0 && !slices.ContainsFunc(columns, isOverwritten)
+	return counts.RowsBefore > 0 && counts.Removed == 0 && len(ops.Subtract(columns, counts.KeptColumns)) == 0
 }
 
 // keepsAllValues reports whether a count has shown that an UPDATE changes no value of these columns except NULL.
@@ -314,10 +304,7 @@ func (j *judgedStatement) countDeletedRows(key string) (rows int64, isCounted bo
 		source = "(" + changedRows + ") " + sqltree.QuoteIdentifier(cmp.Or(relation.GetAlias().GetAliasname(), relation.GetRelname()))
 	}
 
-	query := "SELECT 1 FROM " + source + " WHERE " + condition
-	if with != nil {
-		query = "WITH " + strings.Join(ops.Map(with.GetCtes(), withQuerySQL), ", ") + " " + query
-	}
+	query := formatWithClause(with) + "SELECT 1 FROM " + source + " WHERE " + condition
 	if strings.Contains(query, "count(*)") { // countRows would add up such counts
 		return 0, false
 	}
@@ -333,7 +320,19 @@ func (j *judgedStatement) writesOrHidesTable(withQuery *pg.Node) bool {
 	return !isPlainSelect || !j.schema.IsNewRelation(key)
 }
 
-func withQuerySQL(withQuery *pg.Node) string {
-	query := withQuery.GetCommonTableExpr()
-	return sqltree.QuoteIdentifier(query.GetCtename()) + " AS (" + strings.TrimSuffix(sqltree.Deparse(query.GetCtequery()), ";") + ")"
+func findWithClause(n *pg.Node) *pg.WithClause {
+	return cmp.Or(n.GetSelectStmt().GetWithClause(), n.GetInsertStmt().GetWithClause(),
+		n.GetUpdateStmt().GetWithClause(), n.GetDeleteStmt().GetWithClause())
+}
+
+// formatWithClause returns the beginning of a query, or "" for nil.
+func formatWithClause(with *pg.WithClause) string {
+	if with == nil {
+		return ""
+	}
+	queries := ops.Map(with.GetCtes(), func(n *pg.Node) string {
+		query := strings.TrimSuffix(sqltree.Deparse(n.GetCommonTableExpr().GetCtequery()), ";")
+		return sqltree.QuoteIdentifier(n.GetCommonTableExpr().GetCtename()) + " AS (" + query + ")"
+	})
+	return "WITH " + strings.Join(queries, ", ") + " "
 }

@@ -48,11 +48,9 @@ func checkNewCheck(s *judgedStatement, table string, c *pg.AlterTableCmd) {
 		s.addRelevantFinding(f.withMessage("The new column %s has a CHECK, which reads every row of %s.",
 			truncateName(d.GetColname()), schema.DisplayName(table)))
 	case con.GetContype() == pg.ConstrType_CONSTR_CHECK && !con.GetSkipValidation():
-		s.addRelevantFinding(Finding{
-			Table:    table,
-			Message:  "The new CHECK reads every row of " + schema.DisplayName(table) + ".",
-			SaferSQL: safersql.AddThenValidateConstraint(table, s.schema.NewConstraintName(table, con), con),
-		})
+		name := s.schema.NewConstraintName(table, con)
+		f := Finding{Table: table, SaferSQL: safersql.AddThenValidateConstraint(table, name, con)}
+		s.addRelevantFinding(f.withMessage("The new CHECK reads every row of %s.", schema.DisplayName(table)))
 	}
 }
 
@@ -124,21 +122,16 @@ func (j *judgedStatement) addBriefLockFinding(f Finding) {
 
 func checkValidateInSameTransaction(s *judgedStatement, table string, c *pg.AlterTableCmd) {
 	if _, isNew := s.transaction.notValidConstraints[table+" "+c.GetName()]; isNew && s.transaction.isOpen {
-		s.addRelevantFinding(Finding{
-			Table:    table,
-			Message:  truncateName(c.GetName()) + " is added and validated in one transaction.",
-			SaferSQL: "-- validate it in a migration of its own",
-		})
+		f := Finding{Table: table, SaferSQL: "-- validate it in a migration of its own"}
+		s.addRelevantFinding(f.withMessage("%s is added and validated in one transaction.", truncateName(c.GetName())))
 	}
 }
 
 func checkSetNotNull(s *judgedStatement, table string, c *pg.AlterTableCmd) {
 	if !s.schema.IsProvenNotNull(table, c.GetName()) {
-		s.addRelevantFinding(Finding{
-			Table:    table,
-			Message:  "SET NOT NULL on " + truncateName(c.GetName()) + " reads every row of " + schema.DisplayName(table) + ".",
-			SaferSQL: safersql.NotNull(s.schema.Facts, table, c.GetName()),
-		})
+		f := Finding{Table: table, SaferSQL: safersql.NotNull(s.schema.Facts, table, c.GetName())}
+		s.addRelevantFinding(f.withMessage("SET NOT NULL on %s reads every row of %s.",
+			truncateName(c.GetName()), schema.DisplayName(table)))
 	}
 }
 
@@ -252,10 +245,8 @@ func checkTypeChangeToSerial(s *judgedStatement, table string, c *pg.AlterTableC
 		return
 	}
 	integerType := map[string]string{"int8": "bigint", "int4": "integer", "int2": "smallint"}[sqltree.SerialTypes[sqltree.UnqualifiedTypeName(to)]]
-	f := Finding{
-		Table:    table,
-		SaferSQL: safersql.AlterTable(table, "ALTER COLUMN %s TYPE %s", sqltree.QuoteIdentifier(c.GetName()), integerType),
-	}
+	name := sqltree.QuoteIdentifier(c.GetName())
+	f := Finding{Table: table, SaferSQL: safersql.AlterTable(table, "ALTER COLUMN %s TYPE %s", name, integerType)}
 	if old, _ := s.schema.Tables[table].Column(c.GetName()); old.NarrowSequence != "" && integerType == "bigint" {
 		f.SaferSQL = safersql.JoinLines(f.SaferSQL, "ALTER SEQUENCE "+safersql.Relation(old.NarrowSequence)+" AS bigint;")
 	}
@@ -276,15 +267,13 @@ func findLastSequenceStart(statements []script.Statement) int {
 
 // checkSequenceStart finds a sequence that begins at 1 for a key column that already has values, or gets values from an INSERT.
 func checkSequenceStart(s *judgedStatement) {
-	checkSequenceReturnsExisting(s)
+	checkRestartedSequence(s)
+	checkInsertedNumbers(s)
 	table, column, sequence := s.findKeyColumnWithNewSequence()
 	if insertTable, insertColumn := s.findInsertIntoNewSerial(); insertColumn != "" {
 		table, column = insertTable, insertColumn
 	}
-	if column == "" {
-		return
-	}
-	if s.findLastSequenceStart() >= 0 || !s.markReportedIfNew("numbers", table) {
+	if column == "" || s.findLastSequenceStart() >= 0 || !s.markReportedIfNew("numbers", table) {
 		return
 	}
 	sequence = cmp.Or(sequence, "pg_get_serial_sequence("+ops.QuoteLiteral(safersql.Relation(table))+", "+ops.QuoteLiteral(column)+")")

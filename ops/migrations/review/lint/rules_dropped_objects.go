@@ -93,10 +93,8 @@ func checkEnumReplaced(s *judgedStatement) {
 
 	schemaName := sqltree.StringValues(newName[:len(newName)-1]) // empty if the statement names no schema
 	if !isCreatedByPlan(append(schemaName, old)) {
-		s.addRelevantFinding(Finding{
-			Message:  "A new type replaces the enum " + truncateName(old) + ".",
-			SaferSQL: "-- to add values only: ALTER TYPE … ADD VALUE",
-		})
+		f := Finding{SaferSQL: "-- to add values only: ALTER TYPE … ADD VALUE"}
+		s.addRelevantFinding(f.withMessage("A new type replaces the enum %s.", truncateName(old)))
 	}
 }
 

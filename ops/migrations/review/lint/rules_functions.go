@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
-	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/review/access"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/pg/script"
@@ -33,7 +33,7 @@ func checkSecurityDefinerSearchPath(s *judgedStatement) {
 	switch {
 	case old.Function.UsesCallersSearchPath():
 		f.Level, f.Why = Note, "It had none before this migration either."
-	case isComplete && !namesTableWithoutSchema(queries) && !s.schema.MayOthersCreateFunctions():
+	case isComplete && !slices.ContainsFunc(queries, namesTableWithoutSchema) && !s.schema.MayOthersCreateFunctions():
 		f.Level, f.Why = Note, "It names the schema of each table, so its callers cannot choose other tables."
 	case s.schema.ExposesNewTables && schema.NewFunction(s.Node).IsConditionOfPolicy() && !s.schema.MayOthersCreateFunctions():
 		f.Level, f.Why = Note, "It only reads, and callers through Supabase's API cannot create tables for it."
@@ -45,20 +45,10 @@ func checkSecurityDefinerSearchPath(s *judgedStatement) {
 	s.addRelevantFinding(f.withMessage("The function %s runs with its owner's rights, but sets no search_path.", name))
 }
 
-// namesTableWithoutSchema reports whether a temporary table, which any role may create, could replace a table of the queries.
-func namesTableWithoutSchema(queries []*pg.Node) bool {
-	return slices.ContainsFunc(queries, func(query *pg.Node) bool {
-		var tables, subqueries []string
-		sqltree.WalkMessages(query.ProtoReflect(), func(m protoreflect.Message) {
-			switch part := m.Interface().(type) {
-			case *pg.CommonTableExpr:
-				subqueries = append(subqueries, part.GetCtename())
-			case *pg.RangeVar:
-				if part.GetSchemaname() == "" {
-					tables = append(tables, part.GetRelname())
-				}
-			}
-		})
-		return slices.ContainsFunc(tables, func(name string) bool { return !slices.Contains(subqueries, name) })
+// namesTableWithoutSchema reports whether a temporary table, which any role may create, could replace one of the query.
+func namesTableWithoutSchema(query *pg.Node) bool {
+	subqueries := ops.Map(listParts[*pg.CommonTableExpr](query), (*pg.CommonTableExpr).GetCtename)
+	return slices.ContainsFunc(listParts[*pg.RangeVar](query), func(r *pg.RangeVar) bool {
+		return r.GetSchemaname() == "" && !slices.Contains(subqueries, r.GetRelname())
 	})
 }

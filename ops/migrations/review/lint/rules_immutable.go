@@ -16,28 +16,27 @@ import (
 // findMutableExpression finds an index or a generated column whose values may change without the row, for example with the time zone.
 // PostgreSQL allows only immutable functions there.
 func (j *judgedStatement) findMutableExpression() (f Finding) {
-	t := j.schema.Tables[j.schema.KeyOfRelation(cmp.Or(j.Node.GetIndexStmt().GetRelation(), j.Node.GetAlterTableStmt().GetRelation()))]
-	for _, expression := range immutableExpressions(j.Node) {
-		sqltree.Walk(expression, func(n *pg.Node) {
-			if f.Message != "" {
-				return
-			}
-			column, _ := t.Column(sqltree.UnqualifiedName(n.GetTypeCast().GetArg().GetColumnRef().GetFields()))
-			from, to := strings.TrimPrefix(column.ResolveTypeKey(), schema.SystemSchema+"."), sqltree.UnqualifiedTypeName(n.GetTypeCast().GetTypeName())
-			switch {
-			case n.GetSqlvalueFunction() != nil:
-				f = f.withMessage("The expression depends on the current time or user, but PostgreSQL allows only immutable functions there.")
-			case column.Name != "" && isMutableCast(from, to):
+	relation := cmp.Or(j.Node.GetIndexStmt().GetRelation(), j.Node.GetAlterTableStmt().GetRelation())
+	t := j.schema.Tables[j.schema.KeyOfRelation(relation)]
+	for _, n := range listParts[*pg.Node](pg.MakeListNode(immutableExpressions(j.Node))) {
+		column, _ := t.Column(sqltree.UnqualifiedName(n.GetTypeCast().GetArg().GetColumnRef().GetFields()))
+		from := strings.TrimPrefix(column.ResolveTypeKey(), schema.SystemSchema+".")
+		to := sqltree.UnqualifiedTypeName(n.GetTypeCast().GetTypeName())
+		switch {
+		case f.Message != "":
+			return f
+		case n.GetSqlvalueFunction() != nil:
+			f.Message = "The expression depends on the current time or user, " +
+				"but PostgreSQL allows only immutable functions there."
+		case column.Name != "" && isMutableCast(from, to):
+			if from == "timestamptz" {
 				f.SaferSQL = fmt.Sprintf("-- ((%s AT TIME ZONE 'UTC')::date)", sqltree.QuoteIdentifier(column.Name))
-				if from != "timestamptz" {
-					f.SaferSQL = ""
-				}
-				f = f.withMessage("The cast of %s from %s to %s depends on settings, "+
-					"but PostgreSQL allows only immutable expressions there.", truncateName(column.Name), from, to)
-			case n.GetFuncCall() != nil && j.schema.ResolvesNamesAsBeforePlan(n):
-				f = j.findMutableFunction(t, n.GetFuncCall())
 			}
-		})
+			f = f.withMessage("The cast of %s from %s to %s depends on settings, "+
+				"but PostgreSQL allows only immutable expressions there.", truncateName(column.Name), from, to)
+		case n.GetFuncCall() != nil && j.schema.ResolvesNamesAsBeforePlan(n):
+			f = j.findMutableFunction(t, n.GetFuncCall())
+		}
 	}
 	return f
 }

@@ -191,14 +191,12 @@ func checkDropSchemaOrDatabase(s *judgedStatement) {
 			return
 		}
 		for _, o := range n.DropStmt.GetObjects() {
-			f := Finding{
-				LosesData: true,
-				Message:   "The schema " + truncateName(strings.Join(sqltree.NameParts(o), ".")) + " is dropped.",
-			}
+			f := Finding{LosesData: true}
 			if n.DropStmt.GetBehavior() != pg.DropBehavior_DROP_CASCADE {
-				f.Level, f.LosesData, f.Why = Note, false, "PostgreSQL refuses it unless the schema is empty."
+				f = Finding{Level: Note, Why: "PostgreSQL refuses it unless the schema is empty."}
 			}
-			s.addRelevantFinding(f)
+			name := truncateName(strings.Join(sqltree.NameParts(o), "."))
+			s.addRelevantFinding(f.withMessage("The schema %s is dropped.", name))
 		}
 	case *pg.Node_DropdbStmt:
 		f := Finding{LosesData: true}

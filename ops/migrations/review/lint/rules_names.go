@@ -26,27 +26,16 @@ func checkNewNames(s *judgedStatement) {
 		return
 	}
 
-	var faults []string
-	namesByFault := map[string][]string{}
-	for _, name := range listNewNames(s.Node) {
-		fault := describeNameFault(name, s.Text)
-		if fault == "" || slices.Contains(namesByFault[fault], name) {
-			continue
-		}
-
-		if namesByFault[fault] == nil {
-			faults = append(faults, fault)
-		}
-		namesByFault[fault] = append(namesByFault[fault], name)
-	}
-
-	for _, fault := range faults {
-		names := ops.Map(namesByFault[fault], escapeSpaces)
+	describeFault := func(name string) string { return describeNameFault(name, s.Text) }
+	faulty := ops.Filter(listNewNames(s.Node), func(name string) bool { return describeFault(name) != "" })
+	for _, group := range ops.GroupBy(ops.AppendNew(nil, faulty...), describeFault) {
+		names := ops.Map(group, escapeSpaces)
 		format := ops.Plural(len(names), "The new name %s contains %s.", "The new names %s contain %s.")
-		s.addRelevantFinding(Finding{}.withMessage(format, ops.JoinNames(names, len(names)), fault))
+		s.addRelevantFinding(Finding{}.withMessage(format, ops.JoinNames(names, len(names)), describeFault(group[0])))
 	}
 
-	for _, value := range listNewEnumValues(s.Node) {
+	values := sqltree.StringValues(s.Node.GetCreateEnumStmt().GetVals())
+	for _, value := range append(values, s.Node.GetAlterEnumStmt().GetNewVal()) {
 		if fault := script.DescribeInvisibleInName(value); fault != "" && !s.HasSecret() {
 			finding := Finding{Why: "Code that sends the value as it looks fails."}
 			shown := truncateName(escapeSpaces(value))
@@ -146,9 +135,4 @@ func listResultColumnNames(statement *pg.Node) []string {
 		}
 	}
 	return names
-}
-
-func listNewEnumValues(statement *pg.Node) []string {
-	created := sqltree.StringValues(statement.GetCreateEnumStmt().GetVals())
-	return append(created, statement.GetAlterEnumStmt().GetNewVal())
 }

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
-	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/safersql"
@@ -48,13 +47,12 @@ func hasUniqueIndex(t schema.Table, columns []string, allowsPartial bool) bool {
 
 // findMissingReferencedKey finds a foreign key to columns without a unique index.
 func (j *judgedStatement) findMissingReferencedKey() (f Finding) {
-	sqltree.WalkMessages(j.Node.ProtoReflect(), func(m protoreflect.Message) {
-		con, _ := m.Interface().(*pg.Constraint)
+	for _, con := range listParts[*pg.Constraint](j.Node) {
 		key := j.schema.KeyOfRelation(con.GetPktable())
 		t, isKnown := j.schema.Tables[key]
 		columns := sqltree.StringValues(con.GetPkAttrs())
 		if con.GetPktable() == nil || !isKnown || key == j.alteredTable() || hasUniqueIndex(t, columns, false) {
-			return
+			continue
 		}
 		if len(columns) > 0 {
 			f = Finding{Table: key}.withMessage("%s has no unique constraint on %s, which the foreign key needs.",
@@ -62,7 +60,7 @@ func (j *judgedStatement) findMissingReferencedKey() (f Finding) {
 		} else if len(t.PrimaryKey()) == 0 {
 			f = Finding{Table: key}.withMessage("%s has no primary key, which the foreign key needs.", schema.DisplayName(key))
 		}
-	})
+	}
 	return f
 }
 
@@ -134,10 +132,9 @@ func checkSkippedTable(s *judgedStatement) {
 		}
 	}
 	if len(differences) > 0 {
-		more := ""
-		if len(differences) > 1 {
-			more = ", and there are other differences"
-		}
-		s.addRelevantFinding(Finding{Table: key}.withMessage("%s already exists and differs: %s%s.", schema.DisplayName(key), differences[0], more))
+		end := ops.Plural(len(differences), ".", ", and there are other differences.")
+		name := schema.DisplayName(key)
+		f := Finding{Table: key}
+		s.addRelevantFinding(f.withMessage("%s already exists and differs: %s%s", name, differences[0], end))
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
-	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/locking"
@@ -124,13 +123,11 @@ func checkRowsHiddenByRowSecurity(s *judgedStatement) {
 	if !isWrite && s.Node.GetCreateTableAsStmt() == nil {
 		return
 	}
-	writtenTable, reported := "", map[string]bool{}
+	writtenTable := ""
 	if locks := locking.Predict(s.Statement, s.schema.Facts); isWrite && len(locks) > 0 {
 		writtenTable = locks[0].Relation
 	}
-	sqltree.WalkMessages(s.Node.ProtoReflect(), func(m protoreflect.Message) {
-		relation, isRelation := m.Interface().(*pg.RangeVar)
-		key := s.schema.KeyOfRelation(relation)
+	for _, key := range ops.AppendNew(nil, ops.Map(listParts[*pg.RangeVar](s.Node), s.schema.KeyOfRelation)...) {
 		privileges := []string{"SELECT"}
 		if isWrite && key == writtenTable {
 			privileges = []string{s.Tag}
@@ -138,10 +135,9 @@ func checkRowsHiddenByRowSecurity(s *judgedStatement) {
 				privileges = append(privileges, "SELECT")
 			}
 		}
-		if !isRelation || reported[key] || !s.schema.HidesRows(key, privileges...) {
-			return
+		if !s.schema.HidesRows(key, privileges...) {
+			continue
 		}
-		reported[key] = true
 		f := Finding{Table: key, SaferSQL: "-- let a role with BYPASSRLS run it"}
 		if privileges[0] == "INSERT" {
 			f.Level = Warning
@@ -155,7 +151,7 @@ func checkRowsHiddenByRowSecurity(s *judgedStatement) {
 			)
 		}
 		s.addRelevantFinding(f.withMessage("Row security hides rows of %s from %s.", schema.DisplayName(key), truncateName(s.schema.SessionRole())))
-	})
+	}
 }
 
 func (f Finding) withMessage(format string, args ...any) Finding {
@@ -237,23 +233,19 @@ func checkSecretInFile(s *judgedStatement) {
 	private := script.Statement{Text: secrets.RenameHashColumns(secrets.RemovePublicKeys(s.Text))}
 	hasSecret := private.HasSecret()
 
+	var f Finding
 	switch {
 	case script.FindOption(options, "password").GetArg() != nil:
-		s.addRelevantFinding(Finding{
-			Message:  "The file contains a password.",
-			SaferSQL: "-- remove it, and set it with \\password in psql",
-		})
+		f.Message = "The file contains a password."
+		f.SaferSQL = "-- remove it, and set it with \\password in psql"
 	case hasSecret && !private.HidesOnly(secrets.IsPlaceholder):
-		s.addRelevantFinding(Finding{
-			Message:  "The file contains a secret, such as a key, a token or a password.",
-			SaferSQL: "-- remove it, create a new one where it was used, and store that outside of the repository",
-		})
+		f.Message = "The file contains a secret, such as a key, a token or a password."
+		f.SaferSQL = "-- remove it, create a new one where it was used, and store that outside of the repository"
 	case hasSecret:
-		s.addRelevantFinding(Finding{
-			Level:    Warning,
-			Message:  "The file seems to contain a placeholder for a secret.",
-			Why:      "dbbot does not replace it, so the database gets a value that is wrong or easy to guess.",
-			SaferSQL: "-- remove it, and set the real value outside of the migration",
-		})
+		f.Level = Warning
+		f.Message = "The file seems to contain a placeholder for a secret."
+		f.Why = "dbbot does not replace it, so the database gets a value that is wrong or easy to guess."
+		f.SaferSQL = "-- remove it, and set the real value outside of the migration"
 	}
+	s.addRelevantFinding(f)
 }

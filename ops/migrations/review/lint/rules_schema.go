@@ -263,10 +263,8 @@ func (j *judgedStatement) findColumnChangeConflict(table string, column schema.C
 	hasUsing := c.GetDef().GetColumnDef().GetRawDefault() != nil
 	if isTypeChange && !hasUsing && !sqltree.IsSerial(newType) && !j.schema.CastsAutomatically(column, newType) {
 		name, typeName := sqltree.QuoteIdentifier(column.Name), sqltree.TypeSQL(newType)
-		f := Finding{
-			Table:    table,
-			SaferSQL: safersql.AlterTable(table, "ALTER COLUMN %s TYPE %s USING %s::%s", name, typeName, name, typeName),
-		}
+		f := Finding{Table: table}
+		f.SaferSQL = safersql.AlterTable(table, "ALTER COLUMN %s TYPE %s USING %s::%s", name, typeName, name, typeName)
 		return f.withMessage("PostgreSQL does not convert the %s of %s to %s without USING.",
 			column.Type, truncateName(column.Name), sqltree.DisplayType(newType))
 	}

@@ -44,11 +44,9 @@ func checkBriefLock(s *judgedStatement) {
 func checkAttachPartition(s *judgedStatement, parent string, c *pg.AlterTableCmd) {
 	child := s.schema.KeyOfRelation(c.GetDef().GetPartitionCmd().GetName())
 	if !s.schema.ChecksProveBounds(child, parent, c.GetDef().GetPartitionCmd().GetBound()) {
-		s.addRelevantFinding(Finding{
-			Table:    child,
-			Message:  schema.DisplayName(child) + " is read completely before it becomes a partition of " + schema.DisplayName(parent) + ".",
-			SaferSQL: safersql.Attach(s.schema.Facts, parent, child, c),
-		})
+		f := Finding{Table: child, SaferSQL: safersql.Attach(s.schema.Facts, parent, child, c)}
+		s.addRelevantFinding(f.withMessage("%s is read completely before it becomes a partition of %s.",
+			schema.DisplayName(child), schema.DisplayName(parent)))
 	}
 }
 
@@ -111,11 +109,9 @@ func checkClusterAndVacuum(s *judgedStatement) {
 	}
 	for _, r := range v.GetRels() {
 		key := s.schema.KeyOfRelation(r.GetVacuumRelation().GetRelation())
-		s.addRelevantFinding(Finding{
-			Table:    key,
-			Message:  "VACUUM FULL rewrites " + schema.DisplayName(key) + ".",
-			SaferSQL: "VACUUM " + safersql.Relation(key) + "; -- outside of migrations, or pg_repack to return disk space",
-		})
+		advice := "VACUUM " + safersql.Relation(key) + "; -- outside of migrations, or pg_repack to return disk space"
+		f := Finding{Table: key, SaferSQL: advice}
+		s.addRelevantFinding(f.withMessage("VACUUM FULL rewrites %s.", schema.DisplayName(key)))
 	}
 	if len(v.GetRels()) == 0 {
 		s.addRelevantFinding(Finding{Level: Severe, Message: "VACUUM FULL without a table rewrites every table."})
@@ -128,15 +124,11 @@ func checkBlockingRefresh(s *judgedStatement) {
 		return
 	}
 	key := s.schema.KeyOfRelation(n.GetRelation())
-	f := Finding{
-		Table:    key,
-		Message:  "REFRESH blocks reads of " + schema.DisplayName(key) + ".",
-		SaferSQL: "-- with CONCURRENTLY, which needs a unique index on all rows of the view",
-	}
+	f := Finding{Table: key, SaferSQL: "-- with CONCURRENTLY, which needs a unique index on all rows of the view"}
 	if catalog.CanRefreshConcurrently(s.schema.Tables[key].Indexes) {
 		f.SaferSQL = "REFRESH MATERIALIZED VIEW CONCURRENTLY " + safersql.Relation(key) + ";"
 	}
-	s.addRelevantFinding(f)
+	s.addRelevantFinding(f.withMessage("REFRESH blocks reads of %s.", schema.DisplayName(key)))
 }
 
 func checkLockTable(s *judgedStatement) {
@@ -157,16 +149,13 @@ func checkBlockingCreateIndex(s *judgedStatement) {
 		return
 	}
 	key := s.schema.KeyOfRelation(n.GetRelation())
-	f := Finding{
-		Table:    key,
-		Message:  "The index on " + schema.DisplayName(key) + " blocks writes to the table while it is built.",
-		SaferSQL: safersql.Index(s.schema.Facts, key, n),
-	}
+	f := Finding{Table: key, SaferSQL: safersql.Index(s.schema.Facts, key, n)}
+	format := "The index on %s blocks writes to the table while it is built."
 	if s.schema.Tables[key].Kind == schema.PartitionedTable {
-		f.Message = "The index on " + schema.DisplayName(key) + " blocks writes to all partitions while it is built."
+		format = "The index on %s blocks writes to all partitions while it is built."
 		f.Why = "Build the index of each partition with CONCURRENTLY first."
 	}
-	s.addRelevantFinding(f)
+	s.addRelevantFinding(f.withMessage(format, schema.DisplayName(key)))
 }
 
 func checkBlockingDropIndex(s *judgedStatement) {
@@ -180,15 +169,12 @@ func checkBlockingDropIndex(s *judgedStatement) {
 		if table == "" && s.schema.Tables != nil { // the plan created the index, or it does not exist
 			continue
 		}
-		f := Finding{
-			Table:    table,
-			Message:  "Dropping the index " + schema.DisplayName(index) + " blocks reads and writes of its table for a moment.",
-			SaferSQL: "DROP INDEX CONCURRENTLY " + safersql.Relation(index) + "; -- in a file of its own",
+		f := Finding{Table: table}
+		if s.schema.Tables[table].Kind != schema.PartitionedTable { // PostgreSQL has no CONCURRENTLY for its indexes
+			f.SaferSQL = "DROP INDEX CONCURRENTLY " + safersql.Relation(index) + "; -- in a file of its own"
 		}
-		if s.schema.Tables[table].Kind == schema.PartitionedTable { // PostgreSQL has no CONCURRENTLY for these indexes
-			f.SaferSQL = ""
-		}
-		s.addBriefLockFinding(f)
+		const format = "Dropping the index %s blocks reads and writes of its table for a moment."
+		s.addBriefLockFinding(f.withMessage(format, schema.DisplayName(index)))
 	}
 }
 
@@ -206,10 +192,8 @@ func checkDropUsedIndex(s *judgedStatement) {
 			s.reportDroppedIndexIfUsed(s.schema.TableOfIndex(key), name)
 		}
 	}
-	for _, c := range sqltree.AlterCommands(s.Node) {
-		if c.GetSubtype() == pg.AlterTableType_AT_DropConstraint {
-			s.reportDroppedIndexIfUsed(s.alteredTable(), c.GetName())
-		}
+	for _, c := range listCommands(s.Node, pg.AlterTableType_AT_DropConstraint) {
+		s.reportDroppedIndexIfUsed(s.alteredTable(), c.GetName())
 	}
 }
 
@@ -232,11 +216,8 @@ func checkBlockingReindex(s *judgedStatement) {
 		return
 	}
 	if n.GetRelation() == nil {
-		s.addRelevantFinding(Finding{
-			Message:  "REINDEX rebuilds every index of a schema or a database.",
-			Level:    Severe,
-			SaferSQL: "-- each index alone, with REINDEX (CONCURRENTLY)",
-		})
+		f := Finding{Level: Severe, SaferSQL: "-- each index alone, with REINDEX (CONCURRENTLY)"}
+		s.addRelevantFinding(f.withMessage("REINDEX rebuilds every index of a schema or a database."))
 		return
 	}
 	key := s.schema.KeyOfRelation(n.GetRelation())
@@ -244,11 +225,9 @@ func checkBlockingReindex(s *judgedStatement) {
 	if n.GetKind() == pg.ReindexObjectType_REINDEX_OBJECT_INDEX {
 		table, kind = s.schema.TableOfIndex(key), "INDEX"
 	}
-	s.addRelevantFinding(Finding{
-		Table:    table,
-		Message:  "REINDEX of " + schema.DisplayName(key) + " blocks writes to the table, and reads that would use the index.",
-		SaferSQL: "REINDEX " + kind + " CONCURRENTLY " + safersql.Relation(key) + ";",
-	})
+	f := Finding{Table: table, SaferSQL: "REINDEX " + kind + " CONCURRENTLY " + safersql.Relation(key) + ";"}
+	const format = "REINDEX of %s blocks writes to the table, and reads that would use the index."
+	s.addRelevantFinding(f.withMessage(format, schema.DisplayName(key)))
 }
 
 func checkIndexSkippedByIfNotExists(s *judgedStatement) {

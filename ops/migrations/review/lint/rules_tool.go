@@ -53,11 +53,8 @@ func checkServerWideChange(s *judgedStatement) {
 		*pg.Node_CreateSubscriptionStmt, *pg.Node_AlterSubscriptionStmt, *pg.Node_DropSubscriptionStmt:
 		s.addRelevantFinding(Finding{Message: s.Tag + " changes the server."})
 	case *pg.Node_AlterDatabaseStmt, *pg.Node_AlterDatabaseSetStmt:
-		s.addRelevantFinding(Finding{
-			Level:   Warning,
-			Message: s.Tag + " changes the database for all its sessions.",
-			Why:     "Open sessions keep the old setting.",
-		})
+		f := Finding{Level: Warning, Why: "Open sessions keep the old setting."}
+		s.addRelevantFinding(f.withMessage("%s changes the database for all its sessions.", s.Tag))
 	}
 }
 

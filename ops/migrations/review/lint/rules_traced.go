@@ -2,7 +2,6 @@ package lint
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
@@ -53,10 +52,8 @@ func checkUnforeseenLocks(s *judgedStatement) {
 		if found && isAsStrong && (expected.Rewrite || !l.Rewrite) {
 			continue
 		}
-		f := Finding{
-			Table:   l.Relation,
-			Message: fmt.Sprintf("In the rehearsal, this statement blocked %s of %s", l.BlockedAccess(), schema.DisplayName(l.Relation)),
-		}
+		f := Finding{Table: l.Relation}.withMessage("In the rehearsal, this statement blocked %s of %s",
+			l.BlockedAccess(), schema.DisplayName(l.Relation))
 		if l.Rewrite {
 			f.Message += ", and rewrote every row"
 		}
@@ -145,16 +142,13 @@ func (s *StatementTrace) correctExpectedLocks(statement script.Statement, expect
 		switch {
 		case expected.New: // a rehearsal has no locks on new relations
 			locks = append(locks, expected)
-		case isTraced && locking.StrongerMode(heldMode, traced.Mode) == heldMode: // the earlier lock hides the mode of the statement's own lock
-			expected.Scan = s.scansRelation(statement, expected, traced)
-			expected.Rewrite = traced.Rewrite
-			locks = append(locks, expected)
-		case isTraced:
+		case isTraced && locking.StrongerMode(heldMode, traced.Mode) != heldMode:
 			traced.Scan = s.scansRelation(statement, expected, traced)
 			locks = append(locks, traced)
-		case heldMode != "" && locking.StrongerMode(heldMode, expected.Mode) == heldMode:
-			expected.Scan = s.scansRelation(statement, expected, locking.Lock{})
-			expected.Rewrite = false
+		case isTraced, heldMode != "" && locking.StrongerMode(heldMode, expected.Mode) == heldMode:
+			// The earlier lock hides the mode of the statement's own lock.
+			expected.Scan = s.scansRelation(statement, expected, traced)
+			expected.Rewrite = traced.Rewrite
 			locks = append(locks, expected)
 		}
 	}
@@ -191,16 +185,9 @@ func (s *StatementTrace) scansRelation(statement script.Statement, expected, tra
 // checksForeignKey reports whether an ALTER TABLE checks a foreign key. PostgreSQL uses a query for this check. A new column
 // type causes the check on the referenced table, which PostgreSQL does not rewrite.
 func checksForeignKey(n *pg.Node, expected locking.Lock) bool {
-	return slices.ContainsFunc(sqltree.AlterCommands(n), func(c *pg.AlterTableCmd) bool {
-		switch c.GetSubtype() {
-		case pg.AlterTableType_AT_ValidateConstraint:
-			return true
-		case pg.AlterTableType_AT_AlterColumnType:
-			if !expected.Rewrite {
-				return true
-			}
-		}
-		return c.GetDef().GetConstraint().GetContype() == pg.ConstrType_CONSTR_FOREIGN ||
-			sqltree.FindConstraint(c.GetDef().GetColumnDef(), pg.ConstrType_CONSTR_FOREIGN) != nil
+	changesType := sqltree.HasAlterCommand(n, pg.AlterTableType_AT_AlterColumnType) && !expected.Rewrite
+	addsKey := slices.ContainsFunc(listParts[*pg.Constraint](n), func(c *pg.Constraint) bool {
+		return c.GetContype() == pg.ConstrType_CONSTR_FOREIGN
 	})
+	return changesType || addsKey || sqltree.HasAlterCommand(n, pg.AlterTableType_AT_ValidateConstraint)
 }

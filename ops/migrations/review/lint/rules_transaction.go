@@ -89,14 +89,9 @@ func checkManyTablesLocked(s *judgedStatement) {
 	if s.file.Script.Mode != script.InTransaction || len(s.transaction.readsBlockedBy) < 2 {
 		return
 	}
-	var tables []string
-	last := 0
-	for key, statement := range s.transaction.readsBlockedBy {
-		tables = append(tables, schema.DisplayName(key))
-		last = max(last, statement)
-	}
+	tables := ops.Map(slices.Collect(maps.Keys(s.transaction.readsBlockedBy)), schema.DisplayName)
 	slices.Sort(tables)
-	f := Finding{Statement: last}
+	f := Finding{Statement: slices.Max(slices.Collect(maps.Values(s.transaction.readsBlockedBy)))}
 	s.addRelevantFinding(f.withMessage("One transaction blocks reads and writes of %d tables: %s.",
 		len(tables), truncateText(strings.Join(tables, ", "))))
 }
@@ -144,11 +139,8 @@ func checkTransactionInFile(s *judgedStatement) {
 			Why: "The transaction keeps its locks until somebody commits it.",
 		})
 	case pg.TransactionStmtKind_TRANS_STMT_ROLLBACK:
-		s.addRelevantFinding(Finding{
-			Level:   Severe,
-			Message: "ROLLBACK undoes the file's changes.",
-			Why:     "The migration counts as applied, but has no effect.",
-		})
+		f := Finding{Level: Severe, Why: "The migration counts as applied, but has no effect."}
+		s.addRelevantFinding(f.withMessage("ROLLBACK undoes the file's changes."))
 	}
 }
 

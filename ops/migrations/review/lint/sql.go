@@ -1,6 +1,8 @@
 package lint
 
 import (
+	"cmp"
+
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
@@ -16,11 +18,7 @@ func MentionedNames(steps []ParsedStep) []schema.RelationName {
 
 // MentionedRelations is like MentionedNames, without the schemas.
 func MentionedRelations(steps []ParsedStep) []string {
-	names := []string{}
-	for _, n := range MentionedNames(steps) {
-		names = append(names, n.Name)
-	}
-	return names
+	return append([]string{}, ops.Map(MentionedNames(steps), func(n schema.RelationName) string { return n.Name })...)
 }
 
 // allStatements returns the statements of the steps and of their DO blocks. INSERTs that share a node are returned only once.
@@ -33,6 +31,12 @@ func allStatements(steps []ParsedStep) (statements []script.Statement) {
 		}
 	}
 	return statements
+}
+
+// parseStatement returns nil if PostgreSQL's parser refuses the text.
+func parseStatement(sql string) *pg.Node {
+	tree, _ := pg.Parse(sql)
+	return cmp.Or(tree.GetStmts()...).GetStmt()
 }
 
 func truncateName(name string) string { return ops.Printable(name, 40) }

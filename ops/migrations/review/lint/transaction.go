@@ -96,19 +96,22 @@ func (j *judgedStatement) trackDeferredConstraintChecks() {
 	}
 }
 
+// isDeferred reports whether later statements can still correct the rows that a constraint refuses.
+func (t *transactionState) isDeferred(c schema.Constraint) bool {
+	return c.Deferred || (c.Deferrable && t.allDeferred)
+}
+
 func (j *judgedStatement) hasDeferredCheck(key string) bool {
-	isDeferred := func(c schema.Constraint) bool {
-		return !j.transaction.allImmediate && (c.Deferred || c.Deferrable && j.transaction.allDeferred)
+	if j.transaction.allImmediate {
+		return false
 	}
 	writtenColumns := assignedColumns(j.Node)
-	isWritten := func(c schema.Constraint) bool {
-		return ops.ContainsAny(writtenColumns, c.Columns)
-	}
 	for _, c := range j.schema.Tables[key].Constraints {
 		events, _, _ := strings.Cut(c.Definition, " ON ")
-		checksReference := c.Kind == schema.ForeignKey && (j.Tag == "INSERT" || j.Tag == "UPDATE" && isWritten(c))
+		isWritten := j.Tag == "INSERT" || (j.Tag == "UPDATE" && ops.ContainsAny(writtenColumns, c.Columns))
+		checksReference := c.Kind == schema.ForeignKey && isWritten
 		runsTrigger := c.Kind == schema.ConstraintTrigger && strings.Contains(events, j.Tag)
-		if isDeferred(c) && (checksReference || runsTrigger) {
+		if j.transaction.isDeferred(c) && (checksReference || runsTrigger) {
 			return true
 		}
 	}
@@ -118,7 +121,7 @@ func (j *judgedStatement) hasDeferredCheck(key string) bool {
 	for _, other := range j.schema.ReferencingTables(key) {
 		for _, c := range j.schema.Tables[other].Constraints {
 			hasAction := strings.Contains(c.Definition, "ON DELETE") // PostgreSQL runs the action at once
-			if c.ReferencedTable == key && isDeferred(c) && !hasAction {
+			if c.ReferencedTable == key && j.transaction.isDeferred(c) && !hasAction {
 				return true
 			}
 		}

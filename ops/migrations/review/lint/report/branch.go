@@ -282,6 +282,7 @@ func isRenameRecognized(tool planner.Tool, oldPath string, m planner.Migration) 
 // describeEdit says what follows from the edit of a merged migration. What continues the sentence after its name, and is empty if only line ends
 // have changed, which no tool notices.
 func describeEdit(tool planner.Tool, oldSQL, newSQL string) Finding {
+	const otherComments = " has other comments or spaces than when it was merged."
 	normalize := func(sql string) string { return strings.TrimSuffix(strings.ReplaceAll(sql, "\r\n", "\n"), "\n") }
 	switch {
 	case normalize(oldSQL) == normalize(newSQL):
@@ -292,15 +293,11 @@ func describeEdit(tool planner.Tool, oldSQL, newSQL string) Finding {
 			Why: "Databases that have it do not run it again, and differ from new ones. Write a new migration instead.",
 		}
 	case tool.Definition().Advice.EditedComment != "":
-		return Finding{
-			Level: lint.Warning, What: " has other comments or spaces than when it was merged.",
-			Why: tool.Definition().Advice.EditedComment,
-		}
+		return Finding{Level: lint.Warning, What: otherComments, Why: tool.Definition().Advice.EditedComment}
 	}
-	return Finding{
-		Level: lint.Note, What: " has other comments or spaces than when it was merged.",
-		Why: tool.Definition().DisplayName + " does not notice that, and no database differs. dbbot shows the file as edited.",
-	}
+	why := tool.Definition().DisplayName + " does not notice that, and no database differs. " +
+		"dbbot shows the file as edited."
+	return Finding{Level: lint.Note, What: otherComments, Why: why}
 }
 
 // conflictFindings finds migrations of two branches that contradict each other. They are severe if this branch has added one of them.

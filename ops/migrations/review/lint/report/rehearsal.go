@@ -2,9 +2,7 @@ package report
 
 import (
 	"fmt"
-	"slices"
 	"strings"
-	"time"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
@@ -16,9 +14,7 @@ func (r *Report) AddReplay(replay rehearse.Replay) {
 	r.Tried += replay.TriedCount
 	r.Major = max(r.Major, replay.Major)
 	for _, untried := range replay.Gaps {
-		if sentence := untried.String(); !slices.Contains(r.NotTried, sentence) {
-			r.NotTried = append(r.NotTried, sentence)
-		}
+		r.NotTried = ops.AppendNew(r.NotTried, untried.String())
 	}
 }
 
@@ -36,9 +32,6 @@ func (r Report) describeReplay() (text string) {
 
 // maxSentenceRunes limits a sentence that quotes PostgreSQL.
 const maxSentenceRunes = 600
-
-// minReportedWait is the shortest wait of the application that the linter reports.
-const minReportedWait = time.Second
 
 // RehearsalFindings reports the migration that failed on a copy of the rows, and tables that would be blocked for long. Finding.File is relative
 // to the folder.
@@ -59,7 +52,7 @@ func RehearsalFindings(trace rehearse.Observation, steps []lint.ParsedStep) (fin
 		findings = append(findings, finding)
 	}
 	for _, wait := range trace.TableWaits() {
-		if wait.Duration >= minReportedWait {
+		if wait.Duration >= lint.MinWarningWait {
 			table := strings.TrimPrefix(wait.Relation, "public.")
 			findings = append(findings, Finding{
 				Rule: "blocks-on-rows", Level: lint.Warning, File: steps[0].Step.File().Path, Table: wait.Relation,
