@@ -1,12 +1,14 @@
 package lint
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"sync"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/review/access"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/breaking"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/locking"
@@ -29,7 +31,7 @@ type planCheck struct {
 	queriesToAnalyze []string               // see FactQueries
 	rowChanges       map[string]rowChanges  // by table
 	knownObjects     map[string]knownObject // by catalogueRequirement.query, after the earlier statements
-	hasRemovedParts  bool                   // policies, triggers, indexes or sequences may be gone or on a renamed table
+	hasRemovedParts  bool                   // policies, triggers, indexes or sequences may be gone or have moved
 
 	writeQueries         []string // counts for writes; they come after countQueries, so that they cannot displace them
 	conversionQueries    []string // see FactQueries
@@ -210,4 +212,44 @@ func (j *judgedStatement) markReportedIfNew(rule, table string) (wasNew bool) {
 // alteredTable returns the key of the relation that an ALTER TABLE changes, or "" for other statements.
 func (j *judgedStatement) alteredTable() string {
 	return j.schema.KeyOfRelation(j.Node.GetAlterTableStmt().GetRelation())
+}
+
+// MentionedNames returns the relations and functions that the steps name, existing or not, without duplicates. Facts
+// must describe those that exist, the tables of the indexes, and the related partitions and foreign keys.
+func MentionedNames(steps []ParsedStep) []schema.RelationName {
+	nodes := ops.Map(allStatements(steps), func(s script.Statement) *pg.Node { return s.Node })
+	return schema.NamesInStatements(nodes...)
+}
+
+// MentionedRelations is like MentionedNames, without the schemas.
+func MentionedRelations(steps []ParsedStep) []string {
+	return append([]string{}, ops.Map(MentionedNames(steps), func(n schema.RelationName) string { return n.Name })...)
+}
+
+// allStatements returns the statements of the steps and of their DO blocks. INSERTs that share a node count once.
+func allStatements(steps []ParsedStep) (statements []script.Statement) {
+	for _, p := range steps {
+		for i, s := range p.Script.Statements {
+			if i == 0 || s.Node != p.Script.Statements[i-1].Node {
+				statements = append(statements, s.ExecutedStatements()...)
+			}
+		}
+	}
+	return statements
+}
+
+// parseStatement returns nil if PostgreSQL's parser refuses the text.
+func parseStatement(sql string) *pg.Node {
+	tree, _ := pg.Parse(sql)
+	return cmp.Or(tree.GetStmts()...).GetStmt()
+}
+
+func truncateName(name string) string { return ops.Printable(name, 40) }
+
+// sizeInBrackets returns the size of a table in brackets, for use in a sentence. It returns "" if the size is unknown.
+func sizeInBrackets(f schema.Facts, key string) string {
+	if _, known := f.Tables[key]; !known {
+		return ""
+	}
+	return " (" + f.TableWithPartitions(key).Size() + ")"
 }
