@@ -42,7 +42,7 @@
 //	bot/slack/messenger.go            calls Slack's API
 //	bot/blockkit/message.go           converts the message to Slack's blocks
 //
-// Before the card, commands/migrations/plan.go asks ops/migrations/review what the files will do.
+// Before the card, commands/migrations/propose.go asks ops/migrations/review what the files will do.
 //
 // Below this package, chat has the types of messages and forms, blockkit converts messages, slack connects to Slack,
 // agent serves coding agents, and clock starts work on a schedule. workspace is a local Slack for tests and demos.

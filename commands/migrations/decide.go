@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations/proposal"
 	"github.com/dbbot/dbbot/commands/migrations/wording"
 	"github.com/dbbot/dbbot/ops"
@@ -12,9 +13,10 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/review"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/status/problem"
 )
 
-// decide converts all that dbbot has read into the proposal. It is a pure function.
+// decide converts all that dbbot has read into the proposal.
 func (m migrationPreview) decide() proposal.Proposal {
 	harms, evidence := m.listCircumstances()
 	p := proposal.New(proposal.Input{
@@ -131,3 +133,37 @@ const (
 	maxShownRisks  = 5   // files or findings in a list
 	maxShownLosses = 200 // lines about the values of an undo
 )
+
+// describeAppliedCopies warns of the files that have the SQL of an applied one.
+func (m migrationPreview) describeAppliedCopies() []proposal.Note {
+	return ops.Map(m.Status.FindAppliedCopies(ops.Map(m.steps, getStep)), func(c planner.AppliedCopy) proposal.Note {
+		const format = "%v has the same SQL as %v, which is already applied."
+		return proposal.Note{
+			Topic:    ops.Topic{ID: "repeated_sql", Title: "Repeated SQL"},
+			Level:    ops.Warning,
+			Sentence: answer.Textf(format, answer.LiteralName(c.Name), answer.LiteralName(c.AppliedName)),
+			Advice:   answer.NonEmptyLines("Check that this SQL should run again."),
+		}
+	})
+}
+
+// describeWipes warns of the oldest loss of data. It changes nothing about the approval, because the problem stays
+// open after a restore until the next check.
+func describeWipes(wipes []problem.Problem) []proposal.Harm {
+	if len(wipes) == 0 {
+		return nil
+	}
+
+	wipe := wipes[len(wipes)-1]
+	const format = "%s has lost data since %v, and migrations would open an empty application."
+	restore := answer.LiteralSpan("/db restore " + command.QuoteArg(wipe.Database))
+	note := proposal.Note{
+		Topic:    ops.Topic{ID: "wiped", Title: "Lost data"},
+		Level:    ops.Warning,
+		Sentence: answer.Textf(format, answer.ShortName(wipe.Database), answer.MomentSpan(wipe.Since)),
+		Advice: []answer.Text{
+			answer.Textf("Migrations do not bring it back. Unless you have just restored it, begin with %v.", restore),
+		},
+	}
+	return []proposal.Harm{{Note: note, Forecast: "data is missing"}}
+}

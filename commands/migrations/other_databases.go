@@ -57,6 +57,7 @@ func (m migrationPreview) describeOtherDatabases() []proposal.Note {
 		level, result := m.describeRunOn(other)
 		return proposal.Note{
 			Topic:    ops.Topic{ID: "other_databases", Title: "Before production"},
+			Label: "Before production",
 			Level:    level,
 			Sentence: answer.Textf("%v %v", requests.DescribeTarget(other.target), result),
 		}

@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations/wording"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/reverse"
@@ -18,7 +20,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/runner"
 )
 
-// If a card says "Can be undone", its files run only with their reverses.
+// If a card says "Can be undone", its files run only with their reverses. That affects no colour and no approval.
 
 // The values of MigrationPlan.Undo. Without one, the run keeps those reverses that it can.
 const (
@@ -102,4 +104,117 @@ func (t Tools) offerRequestWithoutUndo(outcome *answer.View, recording undoRecor
 	confirm := command.NewRequestConfirm("Request it without Undo?", "dbbot then saves no values.")
 	button := answer.Button{Name: "Request without Undo", Call: call, Confirm: confirm}
 	outcome.Short.Buttons = append(outcome.Short.Buttons, button)
+}
+
+// findUndoObstacle returns the last file that cannot be undone, with a sentence about it. Both are empty if all can.
+func findUndoObstacle(steps []apply.PreparedStep, set reverse.Set) (name, reason string) {
+	for i, s := range slices.Backward(steps) {
+		switch {
+		case s.Step.Migration.IsReversible() || (i < len(set.Reverses) && set.Reverses[i] != nil):
+		case s.Step.File().IsOfPrisma8:
+			return s.Step.Migration.Name, "dbbot writes no reverse for Prisma 8."
+		case set.Obstacle != nil && set.Obstacle.Step < len(steps):
+			return steps[set.Obstacle.Step].Step.Migration.Name, set.Obstacle.Reason
+		default:
+			return s.Step.Migration.Name, rehearse.NotRehearsedReason
+		}
+	}
+	return "", ""
+}
+
+func describeObstacle(stepCount int, name, reason string) string {
+	if stepCount == 1 {
+		return "No Undo for this migration. " + reason
+	}
+	return "No Undo, because of " + answer.ShortName(name) + ". " + reason
+}
+
+// hasProvedReverse reports whether all files can be undone with their values.
+func (m migrationPreview) hasProvedReverse() bool {
+	reverses := m.Rehearsal.Reverses.Reverses
+	return m.forecastsUndo && len(reverses) > 0 && !slices.Contains(reverses, nil)
+}
+
+// describeUndoByDownFiles is for a plan in which some files have only their down files.
+func (m migrationPreview) describeUndoByDownFiles() string {
+	line := "Can be undone with " + ops.Plural(len(m.steps), "its down file.", "their down files.")
+	if set := m.Rehearsal.Reverses; canPromiseUndo(m.steps, set) {
+		var names []string
+		for i, r := range set.Reverses {
+			if r == nil {
+				names = append(names, m.steps[i].Step.Migration.Name)
+			}
+		}
+		files := ops.Plural(len(names), "its down file.", "their down files.")
+		line = "Can be undone for a week, but " + answer.JoinFewNames(names) + " only with " + files
+	}
+
+	if m.needsBackup() {
+		return line + " dbbot saves no values for that."
+	}
+	return line
+}
+
+// describeUndo returns one line, which may be empty.
+func (m migrationPreview) describeUndo() string {
+	if !m.forecastsUndo || m.Rehearsal.Failure != nil {
+		return m.describeChosenFiles()
+	}
+	if name, reason := findUndoObstacle(m.steps, m.Rehearsal.Reverses); reason != "" {
+		return describeObstacle(len(m.steps), name, reason)
+	}
+	if !m.hasProvedReverse() {
+		return m.describeUndoByDownFiles()
+	}
+
+	reverses := m.Rehearsal.Reverses.Reverses
+	switch {
+	case slices.ContainsFunc(reverses, func(r *reverse.Reverse) bool { return r.MayExceedRows }):
+		return m.addCrashCaveat(
+			"Can be undone for a week, with the old values of up to " + reverse.FormatRowLimit() + " a statement.")
+	case slices.ContainsFunc(reverses, func(r *reverse.Reverse) bool { return len(r.Tables) > 0 }):
+		return m.addCrashCaveat("Can be undone for a week, with the old values.")
+	}
+	return "Can be undone for a week."
+}
+
+func (m migrationPreview) addCrashCaveat(promise string) string {
+	return answer.JoinNonEmpty(" ", promise, DescribeLossInCrash(m.server, "the Undo"))
+}
+
+// DescribeLossInCrash says what dbbot's unlogged tables mean for a plan. It returns "" if they are logged.
+func DescribeLossInCrash(server apply.Server, lost string) string {
+	if server.Publication == "" {
+		return ""
+	}
+	return "A crash or failover of the database loses " + lost + ", because dbbot keeps it out of the publication “" +
+		answer.ShortName(server.Publication) + "”."
+}
+
+// nameBackupAsWayBack begins a sentence about values that the files destroy.
+func (m migrationPreview) nameBackupAsWayBack() string {
+	if m.hasProvedReverse() {
+		return "After a week, only a backup can undo"
+	}
+	return "Only a backup can undo"
+}
+
+// formatReverse returns the proved reverse as a file, which a team can commit as a new migration.
+func (m migrationPreview) formatReverse() (_ answer.Code, details []answer.Text) {
+	var sql strings.Builder
+	savesValues := false
+	for i, r := range slices.Backward(m.Rehearsal.Reverses.Reverses) {
+		sql.WriteString("-- Reverses " + answer.ShortName(m.steps[i].Step.Migration.Name) + "\n")
+		sql.WriteString(r.Mask(wording.MaskDefinition).FormatSchemaSQL())
+		savesValues = savesValues || len(r.Tables) > 0
+	}
+
+	if savesValues {
+		details = answer.NonEmptyLines("The file returns only the schema. Undo also returns the values.")
+	}
+	if strings.Contains(sql.String(), "***") {
+		details = append(details, answer.PlainText("To commit the file, replace each *** by its value."))
+	}
+	const title = "The reverse, which does not run now"
+	return answer.Code{Title: title, Text: strings.TrimSpace(sql.String()), IsAdvice: true}, details
 }

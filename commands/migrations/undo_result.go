@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/release"
 	"github.com/dbbot/dbbot/ops/migrations/reverse"
 	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
 	"github.com/dbbot/dbbot/ops/rows/relation"
@@ -237,4 +238,82 @@ func groupByRequest(recorded []planner.RecordedStep) [][]planner.RecordedStep {
 
 	steps := ops.Map(slices.Sorted(maps.Keys(byName)), func(name string) planner.RecordedStep { return byName[name] })
 	return ops.GroupBy(steps, func(step planner.RecordedStep) int64 { return step.Request })
+}
+
+// offerUndoOfOrphanedRun is offerUndo for a run whose process has ended, and that has left no file half done.
+func (t Tools) offerUndoOfOrphanedRun(
+	ctx context.Context, outcome *answer.View, request approval.Request, plan MigrationPlan,
+) {
+	if plan.Steps[0].Down || t.TaskRecords == nil {
+		return
+	}
+
+	finished := outcome.Result.FinishedSteps
+	run, err := t.readOrphanedRun(ctx, request, plan, finished)
+	if err != nil {
+		t.logUndoError("undo: could not look for the reverses of an interrupted run", request, err)
+		text := answer.Textf("dbbot could not look for an Undo: %s", answer.ErrorText(err))
+		outcome.Short.AddParagraph(ops.NoSeverity, text)
+		return
+	}
+	addUndoOffer(outcome, request, finished, len(plan.Steps), run, nil)
+}
+
+// readOrphanedRun returns the stored reverses. Without them, only a run whose files all have down files can be undone.
+func (t Tools) readOrphanedRun(
+	ctx context.Context, request approval.Request, plan MigrationPlan, finishedCount int,
+) (reverse.Run, error) {
+	run, err := reverse.ReadRun(ctx, t.TaskRecords, plan.Alias, int64(request.ID))
+	if isStored := run.Request != 0; err != nil || isStored {
+		return run, err
+	}
+
+	files := ReadMigrationFiles(ctx, t.Databases[plan.Alias].Migrations)
+	if files.Err != nil {
+		return run, files.Err
+	}
+	for _, step := range plan.Steps[:finishedCount] {
+		m, _ := ops.Find(files.Set.Migrations, func(m planner.Migration) bool { return m.Name == step.Name })
+		if !m.IsReversible() {
+			run.IrreversibleFile = step.Name
+			run.Reason = "dbbot was interrupted before it could store a reverse."
+		}
+	}
+	return run, nil
+}
+
+// recordDataUndos stores which down steps change only rows, so that live code does not count as lacking their
+// migrations. It precedes the run, because a check may follow the commit at once. After an error, the alarm comes.
+func (t Tools) recordDataUndos(
+	ctx context.Context, request approval.Request, stored storedReverses, steps []apply.PreparedStep,
+) {
+	var names []string
+	for _, s := range steps {
+		if s.Step.Down && stored.changesOnlyRows(s) {
+			names = append(names, s.Step.Migration.Name)
+		}
+	}
+	if len(names) == 0 || t.TaskRecords == nil {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, outcomeReadTimeout)
+	defer cancel()
+	err := release.SaveDataUndos(ctx, t.TaskRecords, request.Target.Database, int64(request.ID), names)
+	if err != nil {
+		t.logUndoError("undo: could not record that it changes only rows", request, err)
+	}
+}
+
+// changesOnlyRows judges a generated down step by the objects that its migration has changed in the real run. A down
+// file never counts, because dbbot does not know that it only brings back the earlier values. Nor does the reverse of
+// an INSERT, whose rows the live code may need.
+func (s storedReverses) changesOnlyRows(down apply.PreparedStep) bool {
+	_, file, isFound := s.find(down.Step.Migration.Name)
+	return isFound && down.Step.File().IsGenerated && changesOnlyRows(file.Reverse)
+}
+
+func changesOnlyRows(r *reverse.Reverse) bool {
+	removesRows := slices.ContainsFunc(r.Tables, func(t reverse.SavedTable) bool { return t.Inserted > 0 })
+	return len(r.ChangedKeys) == 0 && !removesRows
 }

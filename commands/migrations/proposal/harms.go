@@ -202,7 +202,7 @@ func describeFailure(steps []lint.ParsedStep, f *rehearse.Failure) Note {
 	topic := RehearsalFailedTopic
 	switch {
 	case f.IsOnLiveRows:
-		label = "It fails on real rows"
+		label = failsOnRowsTopic.Title
 		doubt = "dbbot tried it on a copy of the tables. Correct the rows or the file first."
 		topic = failsOnRowsTopic
 	case f.Certain:

@@ -28,7 +28,7 @@ type Input struct {
 	AwaitsMeasurement bool
 }
 
-// New decides what people must know about the files. It is a pure function.
+// New decides what people must know about the files. It reads nothing but the clock.
 func New(in Input) Proposal {
 	r := in.Review
 	p := Proposal{

@@ -158,7 +158,7 @@ type WayBack struct {
 	Reverse answer.Code // as a file that a team can commit; may be empty
 }
 
-// These are the subjects of notes that a rehearsal on all rows can measure. See also the subjects in harms.go.
+// These are the subjects of notes that a rehearsal on all rows can measure. harm.Subject has others.
 const (
 	LocksSubject       = "locks"
 	ChangedRowsSubject = "changed rows"

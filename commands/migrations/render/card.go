@@ -249,3 +249,48 @@ func ListHolderButtons(p proposal.Proposal, asker command.Asker) (buttons []answ
 	}
 	return buttons
 }
+
+// AddStatement adds the proposal for one statement outside of migrations to both levels of its card.
+func AddStatement(view *answer.View, p proposal.Proposal, sql string) {
+	view.Buttons = ListHolderButtons(p, OnCard.Asker)
+
+	file := p.Files[0]
+	lines := append(slices.Clone(file.Lines), slices.Concat(ops.Map(file.Findings, DescribeFinding)...)...)
+	view.AddSection(answer.Section{ID: "how_it_runs", Title: "How it runs", Severity: file.Level, Lines: lines})
+	view.Parts = append(view.Parts, planWriter{}.listSections(p.WayBack.Notes, func(ops.Topic) bool { return true })...)
+	view.AddCode("What runs", sql)
+
+	view.Short.AddWithSeverity(BuildHarms(p, OnCard)...)
+	wording.AddReadableSQL(view.Short, sql)
+	view.Short.AddWithSeverity(BuildParagraphs(p.WayBack.Notes, OnCard)...)
+
+	// Nobody can act on a gap without a level.
+	gaps := ops.Filter(p.Gaps, func(n proposal.Note) bool { return n.Level != ops.NoSeverity })
+	view.Short.AddSections(BuildParagraphs(gaps, OnCard)...)
+}
+
+// BuildMeasurement returns the sections for requests.CardFacts.Rehearsal. They have their advice, because no plan has
+// it.
+func BuildMeasurement(m proposal.Measurement) []answer.Section {
+	trial := buildMeasuredSection(m.Trial)
+	trial.Title = m.Trial.Topic.Title
+
+	sections := []answer.Section{trial}
+	for _, fact := range m.Facts {
+		sections = append(sections, buildMeasuredSection(fact))
+	}
+	return sections
+}
+
+func buildMeasuredSection(h proposal.Harm) answer.Section {
+	return answer.Section{
+		ID:       h.Topic.ID,
+		Title:    h.Label,
+		Subject:  h.Subject,
+		Forecast: h.Forecast,
+		Severity: h.Level,
+		Summary:  h.Sentence,
+		Lines:    h.Advice,
+		Buttons:  h.Buttons,
+	}
+}

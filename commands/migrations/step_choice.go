@@ -2,6 +2,7 @@ package migrations
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -9,9 +10,10 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/runner"
+	"github.com/dbbot/dbbot/ops/rules/policy"
 )
 
-// This file keeps migrate up from choosing its files by an outdated commit.
+// This file keeps a request from choosing outdated files, or more than approvers can read.
 
 // maxFolderReads allows two outdated results, because concurrent callers share both a load and its fetch.
 const maxFolderReads = 3
@@ -51,4 +53,41 @@ func withNewestFiles(choose stepChooser) stepChooser {
 			wording.DescribeCommitAge(commit), formatUpToCommand(steps[len(steps)-1].Migration.Name, wanted.target))
 		return nil, ops.NewError(message, hint, ops.ErrUnavailable)
 	}
+}
+
+// withReadableSQL refuses the chosen steps before dbbot spends time on them if approvers could not read all of their
+// SQL.
+func (t Tools) withReadableSQL(risk ops.Risk, choose stepChooser) stepChooser {
+	return func(status planner.Status, wanted wantedSteps) ([]planner.Step, error) {
+		steps, err := choose(status, wanted)
+		if err == nil {
+			err = checkReadableSQL(steps, t.Policy.Rule(risk, wanted.target))
+		}
+		return steps, err
+	}
+}
+
+// checkReadableSQL returns an error if others must approve the steps and a plan has no room for all of their SQL.
+func checkReadableSQL(steps []planner.Step, rule policy.Rule) error {
+	total := 0
+	readable := 0
+	for _, step := range steps {
+		total += len(step.File().SQL)
+		if total <= wording.MaxShownSQLBytes {
+			readable++
+		}
+	}
+	if rule.Approve == nil || total <= wording.MaxShownSQLBytes {
+		return nil
+	}
+	e := &ops.Error{
+		Message: fmt.Sprintf("These migrations have %s of SQL. Approvers can read at most %s.",
+			ops.Bytes(total), ops.Bytes(wording.MaxShownSQLBytes)),
+		Hint: fmt.Sprintf("Request only the first %s.", ops.FormatCount(readable, "migration")),
+	}
+	if readable == 0 {
+		path := ops.Printable(steps[0].File().Path, answer.MaxNameRunes)
+		e.Hint = "Split " + path + " into several migrations, and request them one by one."
+	}
+	return e
 }
