@@ -57,7 +57,7 @@ func (j *judgedStatement) onlyWidens(column schema.Column, changed *pg.ColumnDef
 	}
 	for _, name := range slices.Backward(types) {
 		_, to := j.schema.StoredTypes(column, name)
-		if from.IsArray != to.IsArray || j.hasCustomCast(from, to) || !j.isWideningCast(from, to) {
+		if from.IsArray != to.IsArray || j.hasCustomCast(from, to) || !isWideningCast(j.schema, from, to) {
 			return false
 		}
 		from = to
@@ -66,10 +66,10 @@ func (j *judgedStatement) onlyWidens(column schema.Column, changed *pg.ColumnDef
 }
 
 // isWideningCast is true if a cast rounds and cuts nothing. It may refuse a number that is too large.
-func (j *judgedStatement) isWideningCast(from, to schema.StoredType) bool {
+func isWideningCast(state *schema.State, from, to schema.StoredType) bool {
 	_, isFromInteger := integerRanges[from.Key]
 	_, isToInteger := integerRanges[to.Key]
-	_, keepsBytes := j.schema.BinaryCoercible[from.Key][to.Key]
+	_, keepsBytes := state.BinaryCoercible[from.Key][to.Key]
 	_, fromName := schema.SplitKey(from.Key)
 	_, toName := schema.SplitKey(to.Key)
 

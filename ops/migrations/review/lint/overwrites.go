@@ -143,7 +143,7 @@ func (o *overwriteSearch) isNewColumn(key, name string) bool {
 
 // isWhollyNull reports whether PostgreSQL has found no value in a column. Without its answer, it queues the query.
 func (o *overwriteSearch) isWhollyNull(key, column string) bool {
-	if !o.isColumnFromBeforePlan(key, column) {
+	if !isColumnFromBeforePlan(o.schema, key, column) {
 		return false
 	}
 

@@ -308,7 +308,7 @@ func (j *judgedStatement) checkDomainValues() {
 func (j *judgedStatement) findRefusedDomainValue(domain, condition string) (hasConflict, isKnown bool) {
 	isStable := schema.FirstVolatileFunction(j.Node) == ""
 	query := rowcheck.Requirement{OffendingRowsSQL: "SELECT WHERE " + condition}
-	runsSystemCode := j.canCountRowsBeforePlan(query) && !j.mayRunHiddenCode(j.Node)
+	runsSystemCode := j.canCountRowsBeforePlan(query) && !mayRunHiddenCode(j.schema, j.Node)
 	if !isStable || !runsSystemCode || !j.schema.ResolvesNamesAsBeforePlan(j.Node) {
 		return false, false
 	}

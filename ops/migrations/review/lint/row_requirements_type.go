@@ -95,7 +95,7 @@ func (j *judgedStatement) checkTypeChange(change typeChange) (isChecked bool) {
 	hasDomainRules := j.schema.Domains[j.schema.TypeKey(change.newType)].HasConstraints
 	isNewEnum := j.schema.EnumLabelsSQL(change.newType) != ""
 	if !isNewEnum && !change.computesValues() && j.acceptsAllValues(change.from, change.to) {
-		return !hasDomainRules && !j.mayCompareDifferently(change)
+		return !hasDomainRules && !mayCompareDifferently(j.schema, change)
 	}
 
 	condition := j.buildTypeCondition(change)
@@ -115,7 +115,7 @@ func (j *judgedStatement) checkTypeChange(change typeChange) (isChecked bool) {
 	case condition.isPartial:
 		return j.checkConvertedColumn(change)
 	}
-	return isCounted && !hasDomainRules && j.areColumnsAsBeforePlan(change.table, requirement.Columns)
+	return isCounted && !hasDomainRules && areColumnsAsBeforePlan(j.schema, change.table, requirement.Columns)
 }
 
 // computesValues reports whether USING does more than a cast.
@@ -130,10 +130,10 @@ func (t typeChange) computesValues() bool {
 
 // mayCompareDifferently reports whether a constraint may refuse the same values under their new type. For example, two
 // texts can be the same `citext`.
-func (j *judgedStatement) mayCompareDifferently(change typeChange) bool {
-	keepsOrder, keepsBytes := j.schema.BinaryCoercible[change.from.Key][change.to.Key]
+func mayCompareDifferently(state *schema.State, change typeChange) bool {
+	keepsOrder, keepsBytes := state.BinaryCoercible[change.from.Key][change.to.Key]
 	hasOtherOperators := keepsBytes && !keepsOrder && !isSystemType(change.to.Key)
-	return hasOtherOperators && hasConstraintOn(j.schema.Tables[change.table], change.column.Name)
+	return hasOtherOperators && hasConstraintOn(state.Tables[change.table], change.column.Name)
 }
 
 func (j *judgedStatement) buildTypeCondition(change typeChange) typeCondition {
@@ -296,7 +296,7 @@ func (j *judgedStatement) canConvertBeforePlan(query, key string) bool {
 	}
 
 	parsed := parseStatement(query)
-	if j.mayRunHiddenCode(parsed) || !j.areColumnsAsBeforePlan(key, sqltree.ReferencedColumns(parsed)) {
+	if mayRunHiddenCode(j.schema, parsed) || !areColumnsAsBeforePlan(j.schema, key, sqltree.ReferencedColumns(parsed)) {
 		return false
 	}
 	return j.canCountRowsBeforePlan(rowcheck.Requirement{OffendingRowsSQL: query, Table: key, IsOptional: true})
@@ -304,22 +304,22 @@ func (j *judgedStatement) canConvertBeforePlan(query, key string) bool {
 
 // mayRunHiddenCode reports whether SQL may run the application's functions without naming them, or reach another
 // server: through a view, a foreign table or the constraints of a domain.
-func (j *judgedStatement) mayRunHiddenCode(sql *pg.Node) bool {
+func mayRunHiddenCode(state *schema.State, sql *pg.Node) bool {
 	return containsNode(sql, func(n *pg.Node) bool {
-		kind := j.schema.Tables[j.schema.KeyOfRelation(n.GetRangeVar())].Kind
+		kind := state.Tables[state.KeyOfRelation(n.GetRangeVar())].Kind
 		cast := n.GetTypeCast()
-		checksDomain := cast != nil && j.schema.Domains[j.schema.TypeKey(cast.GetTypeName())].HasConstraints
+		checksDomain := cast != nil && state.Domains[state.TypeKey(cast.GetTypeName())].HasConstraints
 		return kind == schema.View || kind == schema.ForeignTable || checksDomain
 	})
 }
 
 // areColumnsAsBeforePlan is false if the plan has converted or replaced one of the columns. A query would then read
 // its old values.
-func (j *judgedStatement) areColumnsAsBeforePlan(key string, names []string) bool {
-	tableBefore, _ := j.schema.TableBeforePlan(key)
+func areColumnsAsBeforePlan(state *schema.State, key string, names []string) bool {
+	tableBefore, _ := state.TableBeforePlan(key)
 	for _, name := range names {
 		before, existed := tableBefore.Column(name)
-		now, _ := j.schema.Tables[key].Column(name)
+		now, _ := state.Tables[key].Column(name)
 		if existed && (now.AddedByPlan || now.Type != before.Type) {
 			return false
 		}

@@ -46,7 +46,7 @@ func (j *judgedStatement) checkWrittenRows() {
 		check.countDeleteConflicts(j.schema.AddSchemasToNames(j.Node).GetDeleteStmt())
 	}
 
-	readsOldValues := !j.areColumnsAsBeforePlan(key, sqltree.ReferencedColumns(j.Node))
+	readsOldValues := !areColumnsAsBeforePlan(j.schema, key, sqltree.ReferencedColumns(j.Node))
 	if check.isIncomplete || readsOldValues || check.table.Kind == schema.View {
 		j.markUncheckedIfFilled(slices.Concat(sources, check.table.Sources)...)
 		j.markWrittenTablesUnchecked()
@@ -87,7 +87,7 @@ func (j *judgedStatement) canCountWrite(sources []string) bool {
 	if findWithClause(j.Node) != nil || len(j.plan.writeQueries) >= maxCountQueries {
 		return false
 	}
-	return !slices.ContainsFunc(sources, j.schema.HaveRowsChanged) && !j.mayRunHiddenCode(j.Node)
+	return !slices.ContainsFunc(sources, j.schema.HaveRowsChanged) && !mayRunHiddenCode(j.schema, j.Node)
 }
 
 // countConflicts reports the rows of a requirement. If the facts lack their number, it queues the query.
@@ -310,7 +310,7 @@ func (w *writeCheck) formatInsertedValues(rows []*pg.Node, names, columns []stri
 				break
 			}
 
-			if w.mayRunHiddenCode(items[i]) { // canCountWrite has seen only the first row
+			if mayRunHiddenCode(w.schema, items[i]) { // canCountWrite has seen only the first row
 				w.isIncomplete = true
 				break
 			}

@@ -81,7 +81,7 @@ func checkSetUnlogged(s *judgedStatement, table string, _ *pg.AlterTableCmd) {
 // addsColumnAgain reports whether the file leaves a column with this name. Prisma changes some types like this.
 func (j *judgedStatement) addsColumnAgain(table, name string) bool {
 	isAdded := false
-	for _, c := range j.listAlterCommands(j.file.Script.Statements[j.index:], table) {
+	for _, c := range listAlterCommands(j.schema, j.file.Script.Statements[j.index:], table) {
 		switch {
 		case c.GetSubtype() == pg.AlterTableType_AT_DropColumn && c.GetName() == name:
 			isAdded = false
@@ -93,10 +93,10 @@ func (j *judgedStatement) addsColumnAgain(table, name string) bool {
 }
 
 // listAlterCommands returns the commands with which the statements alter a table, in their order.
-func (j *judgedStatement) listAlterCommands(statements []script.Statement, table string) []*pg.AlterTableCmd {
+func listAlterCommands(state *schema.State, statements []script.Statement, table string) []*pg.AlterTableCmd {
 	var commands []*pg.AlterTableCmd
 	for _, s := range statements {
-		if j.schema.KeyOfRelation(s.Node.GetAlterTableStmt().GetRelation()) == table {
+		if state.KeyOfRelation(s.Node.GetAlterTableStmt().GetRelation()) == table {
 			commands = append(commands, sqltree.AlterCommands(s.Node)...)
 		}
 	}
@@ -106,7 +106,7 @@ func (j *judgedStatement) listAlterCommands(statements []script.Statement, table
 // countValues counts the values of a column if that takes about a second at most, and otherwise estimates them. It returns 0 and
 // false if their number is unknown.
 func (j *judgedStatement) countValues(table, column string) (count int64, isExact bool) {
-	if !j.isColumnFromBeforePlan(table, column) {
+	if !isColumnFromBeforePlan(j.schema, table, column) {
 		return 0, false
 	}
 
@@ -120,11 +120,11 @@ func (j *judgedStatement) countValues(table, column string) (count int64, isExac
 }
 
 // isColumnFromBeforePlan reports whether a query that runs now would read the column that the statement means.
-func (j *judgedStatement) isColumnFromBeforePlan(table, column string) bool {
+func isColumnFromBeforePlan(state *schema.State, table, column string) bool {
 	_, name := schema.SplitKey(table)
-	before, _ := j.schema.TableBeforePlan(table)
+	before, _ := state.TableBeforePlan(table)
 	_, existed := before.Column(column)
-	mayBeRenamed := j.schema.RanUnknownCode() || j.schema.MayHaveCreated(name) || j.schema.MayHaveCreated(column)
+	mayBeRenamed := state.RanUnknownCode() || state.MayHaveCreated(name) || state.MayHaveCreated(column)
 	return existed && !mayBeRenamed
 }
 
@@ -135,7 +135,7 @@ func (j *judgedStatement) findPossibleNewName(table, name string) string {
 	statements := j.file.Script.Statements
 	var candidates []string
 	changeCount := 0
-	for _, c := range j.listAlterCommands(statements, table) {
+	for _, c := range listAlterCommands(j.schema, statements, table) {
 		added := c.GetDef().GetColumnDef()
 		isAdded := c.GetSubtype() == pg.AlterTableType_AT_AddColumn
 		if isAdded || c.GetSubtype() == pg.AlterTableType_AT_DropColumn {

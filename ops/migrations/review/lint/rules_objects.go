@@ -13,10 +13,10 @@ import (
 )
 
 // findMissingConflictIndex finds ON CONFLICT (columns) for which there is no unique index.
-func (j *judgedStatement) findMissingConflictIndex(n *pg.InsertStmt) Finding {
+func findMissingConflictIndex(state *schema.State, n *pg.InsertStmt) Finding {
 	infer := n.GetOnConflictClause().GetInfer()
-	key := j.schema.KeyOfRelation(n.GetRelation())
-	t, known := j.schema.Tables[key]
+	key := state.KeyOfRelation(n.GetRelation())
+	t, known := state.Tables[key]
 	columns := ops.Map(infer.GetIndexElems(), func(e *pg.Node) string { return e.GetIndexElem().GetName() })
 	if !known || infer == nil {
 		return Finding{}
@@ -98,10 +98,10 @@ func (j *judgedStatement) findCommentConflict(n *pg.CommentStmt) Finding {
 }
 
 // findTruncateConflict finds a table that refers to a truncated one and keeps its rows.
-func (j *judgedStatement) findTruncateConflict(n *pg.TruncateStmt) Finding {
-	truncated := ops.Map(n.GetRelations(), j.schema.KeyOfNode)
+func findTruncateConflict(state *schema.State, n *pg.TruncateStmt) Finding {
+	truncated := ops.Map(n.GetRelations(), state.KeyOfNode)
 	for _, key := range truncated {
-		for _, other := range j.schema.ReferencingTables(key) {
+		for _, other := range state.ReferencingTables(key) {
 			if n.GetBehavior() != pg.DropBehavior_DROP_CASCADE && !slices.Contains(truncated, other) {
 				return Finding{Table: key}.withMessage("%s refers to %s. PostgreSQL truncates them only together.",
 					schema.DisplayName(other), schema.DisplayName(key))

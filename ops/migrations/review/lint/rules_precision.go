@@ -21,7 +21,7 @@ func checkLostPrecision(s *judgedStatement, table string, c *pg.AlterTableCmd) {
 	if !known || column.AddedByPlan {
 		return
 	}
-	condition, loss := s.describeLostPrecision(column, c.GetDef().GetColumnDef())
+	condition, loss := describeLostPrecision(s.schema, column, c.GetDef().GetColumnDef())
 	if condition == "" {
 		return
 	}
@@ -37,8 +37,8 @@ func checkLostPrecision(s *judgedStatement, table string, c *pg.AlterTableCmd) {
 }
 
 // describeLostPrecision returns the condition for rows that lose a part of their value, or "" if no row can.
-func (j *judgedStatement) describeLostPrecision(column schema.Column, changed *pg.ColumnDef) (condition, loss string) {
-	from, to := j.schema.StoredTypes(column, changed.GetTypeName())
+func describeLostPrecision(state *schema.State, column schema.Column, changed *pg.ColumnDef) (condition, loss string) {
+	from, to := state.StoredTypes(column, changed.GetTypeName())
 	isOneOf := func(key string, names ...string) bool {
 		name, isBuiltIn := strings.CutPrefix(key, schema.SystemSchema+".")
 		return isBuiltIn && slices.Contains(names, name)

@@ -221,7 +221,7 @@ func checkTriggersOff(s *judgedStatement) {
 
 // enablesTriggerLater reports whether a later statement of the file enables the trigger again.
 func (j *judgedStatement) enablesTriggerLater(name string) bool {
-	later := j.listAlterCommands(j.file.Script.Statements[j.index:], j.alteredTable())
+	later := listAlterCommands(j.schema, j.file.Script.Statements[j.index:], j.alteredTable())
 	return slices.ContainsFunc(later, func(c *pg.AlterTableCmd) bool { // ALL and USER have no name
 		return slices.Contains(enablingCommands, c.GetSubtype()) && (c.GetName() == "" || c.GetName() == name)
 	})

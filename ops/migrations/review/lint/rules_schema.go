@@ -53,7 +53,7 @@ func checkSchemaConflicts(s *judgedStatement) {
 	case *pg.Node_ViewStmt:
 		f = s.findNameConflict(n.ViewStmt.GetView(), n.ViewStmt.GetReplace())
 		if n.ViewStmt.GetReplace() {
-			f = s.findViewConflict(n.ViewStmt)
+			f = findViewConflict(s.schema, n.ViewStmt)
 		}
 	case *pg.Node_RenameStmt:
 		if r := n.RenameStmt; r.GetRenameType() == pg.ObjectType_OBJECT_COLUMN {
@@ -64,7 +64,7 @@ func checkSchemaConflicts(s *judgedStatement) {
 	case *pg.Node_InsertStmt:
 		f = s.findMissingColumn(n.InsertStmt.GetRelation(), targetColumns(n.InsertStmt.GetCols())...)
 		if f.Message == "" {
-			f = s.findMissingConflictIndex(n.InsertStmt)
+			f = findMissingConflictIndex(s.schema, n.InsertStmt)
 		}
 	case *pg.Node_UpdateStmt:
 		f = s.findMissingColumn(n.UpdateStmt.GetRelation(), targetColumns(n.UpdateStmt.GetTargetList())...)
@@ -75,7 +75,7 @@ func checkSchemaConflicts(s *judgedStatement) {
 	case *pg.Node_CreateTrigStmt:
 		f = s.findMissingColumn(n.CreateTrigStmt.GetRelation(), sqltree.StringValues(n.CreateTrigStmt.GetColumns())...)
 	case *pg.Node_TruncateStmt:
-		f = s.findTruncateConflict(n.TruncateStmt)
+		f = findTruncateConflict(s.schema, n.TruncateStmt)
 	case *pg.Node_RefreshMatViewStmt:
 		key := s.schema.KeyOfRelation(n.RefreshMatViewStmt.GetRelation())
 		f = s.findMissingColumn(n.RefreshMatViewStmt.GetRelation())
@@ -170,7 +170,7 @@ func (j *judgedStatement) findMissingColumn(r *pg.RangeVar, names ...string) Fin
 	key := j.schema.KeyOfRelation(r)
 	t, known := j.schema.Tables[key]
 	if !known {
-		return j.missingTableFinding(key)
+		return missingTableFinding(j.schema, key)
 	}
 	for _, name := range names {
 		if _, exists := t.Column(name); name != "" && !exists {
@@ -182,10 +182,10 @@ func (j *judgedStatement) findMissingColumn(r *pg.RangeVar, names ...string) Fin
 
 // missingTableFinding returns the finding for a table that does not exist. It returns none if something of the plan may have
 // created the table, or if the table may belong to PostgreSQL.
-func (j *judgedStatement) missingTableFinding(key string) Finding {
+func missingTableFinding(state *schema.State, key string) Finding {
 	schemaName, name := schema.SplitKey(key)
 	isSystemTable := strings.HasPrefix(name, "pg_") || strings.HasPrefix(schemaName, "pg_") || schemaName == "information_schema"
-	if j.schema.MayHaveCreated(name) || isSystemTable {
+	if state.MayHaveCreated(name) || isSystemTable {
 		return Finding{}
 	}
 	return Finding{Table: key}.withMessage("There is no table %s.", schema.DisplayName(key))
@@ -199,7 +199,7 @@ func (j *judgedStatement) findAlterConflict(table string, c *pg.AlterTableCmd) F
 		if j.Node.GetAlterTableStmt().GetMissingOk() {
 			return Finding{}
 		}
-		return j.missingTableFinding(table)
+		return missingTableFinding(j.schema, table)
 	}
 	if c.GetMissingOk() || j.hasRelatedCommand(c) {
 		return Finding{}
@@ -244,7 +244,7 @@ func (j *judgedStatement) findAlterConflict(table string, c *pg.AlterTableCmd) F
 		if !hasColumn {
 			return f.withMessage("%s has no column %s.", schema.DisplayName(table), truncateName(c.GetName()))
 		}
-		return j.findColumnChangeConflict(table, column, c)
+		return findColumnChangeConflict(j.schema, table, column, c)
 	}
 	return Finding{}
 }
@@ -256,12 +256,12 @@ func (f Finding) withUnloggedReference(logged, unlogged string) Finding {
 }
 
 // findColumnChangeConflict finds a new type without a cast, or an object that needs the column that the command changes or drops.
-func (j *judgedStatement) findColumnChangeConflict(table string, column schema.Column, c *pg.AlterTableCmd) Finding {
+func findColumnChangeConflict(state *schema.State, table string, column schema.Column, c *pg.AlterTableCmd) Finding {
 	newType := c.GetDef().GetColumnDef().GetTypeName()
 	isDrop := c.GetSubtype() == pg.AlterTableType_AT_DropColumn && c.GetBehavior() != pg.DropBehavior_DROP_CASCADE
 	isTypeChange := c.GetSubtype() == pg.AlterTableType_AT_AlterColumnType
 	hasUsing := c.GetDef().GetColumnDef().GetRawDefault() != nil
-	if isTypeChange && !hasUsing && !sqltree.IsSerial(newType) && !j.schema.CastsAutomatically(column, newType) {
+	if isTypeChange && !hasUsing && !sqltree.IsSerial(newType) && !state.CastsAutomatically(column, newType) {
 		name, typeName := sqltree.QuoteIdentifier(column.Name), sqltree.TypeSQL(newType)
 		f := Finding{Table: table}
 		f.SaferSQL = safersql.AlterTable(table, "ALTER COLUMN %s TYPE %s USING %s::%s", name, typeName, name, typeName)
@@ -275,10 +275,10 @@ func (j *judgedStatement) findColumnChangeConflict(table string, column schema.C
 	if !isDrop && !isTypeChange {
 		return Finding{}
 	}
-	for _, dependent := range j.schema.RemainingDependents(table) {
+	for _, dependent := range state.RemainingDependents(table) {
 		isConstraint := dependent.Kind == "table constraint" // PostgreSQL adapts constraints to a new type
 		if dependent.Column == column.Name && (isDrop || !isConstraint) {
-			return j.dependentFinding(dependent, "the column "+truncateName(column.Name)+" of "+schema.DisplayName(table))
+			return dependentFinding(dependent, "the column "+truncateName(column.Name)+" of "+schema.DisplayName(table))
 		}
 	}
 	return Finding{}
@@ -293,7 +293,7 @@ func (j *judgedStatement) hasRelatedCommand(c *pg.AlterTableCmd) bool {
 	return slices.ContainsFunc(sqltree.AlterCommands(j.Node), func(o *pg.AlterTableCmd) bool { return o != c && name(o) == name(c) })
 }
 
-func (j *judgedStatement) dependentFinding(d schema.Dependent, object string) Finding {
+func dependentFinding(d schema.Dependent, object string) Finding {
 	dependent := truncateText(strings.TrimPrefix(d.Description, "rule _RETURN on "))
 	f := Finding{}.withMessage("%s needs %s.", strings.ToUpper(dependent[:1])+dependent[1:], object)
 	if view, isView := strings.CutPrefix(dependent, "view "); isView {
@@ -317,10 +317,10 @@ func (j *judgedStatement) findDropConflict(d *pg.DropStmt) Finding {
 		case pg.ObjectType_OBJECT_TABLE, pg.ObjectType_OBJECT_VIEW, pg.ObjectType_OBJECT_MATVIEW:
 			key = j.schema.KeyOfNode(o)
 			if _, known := j.schema.Tables[key]; !known && !d.GetMissingOk() {
-				return j.missingTableFinding(key)
+				return missingTableFinding(j.schema, key)
 			}
 		case pg.ObjectType_OBJECT_INDEX:
-			if f := j.findConstraintNeedingIndex(j.schema.KeyOfNode(o)); f.Message != "" {
+			if f := findConstraintNeedingIndex(j.schema, j.schema.KeyOfNode(o)); f.Message != "" {
 				return f
 			}
 		}
@@ -329,16 +329,16 @@ func (j *judgedStatement) findDropConflict(d *pg.DropStmt) Finding {
 			dependents = slices.DeleteFunc(dependents, func(d schema.Dependent) bool { return d.Kind == "index" })
 		}
 		if len(dependents) > 0 && d.GetBehavior() != pg.DropBehavior_DROP_CASCADE {
-			return j.dependentFinding(dependents[0], schema.DisplayObject(key))
+			return dependentFinding(dependents[0], schema.DisplayObject(key))
 		}
 	}
 	return Finding{}
 }
 
-func (j *judgedStatement) findConstraintNeedingIndex(key string) Finding {
+func findConstraintNeedingIndex(state *schema.State, key string) Finding {
 	_, name := schema.SplitKey(key)
-	table := j.schema.TableOfIndex(key)
-	for _, i := range j.schema.Tables[table].Indexes {
+	table := state.TableOfIndex(key)
+	for _, i := range state.Tables[table].Indexes {
 		if i.Name == name && i.IsRequired {
 			f := Finding{Table: table, SaferSQL: safersql.AlterTable(table, "DROP CONSTRAINT %s", sqltree.QuoteIdentifier(name))}
 			return f.withMessage("The index %s belongs to a constraint.", truncateName(name))
@@ -348,14 +348,14 @@ func (j *judgedStatement) findConstraintNeedingIndex(key string) Finding {
 }
 
 // findViewConflict finds a column that CREATE OR REPLACE VIEW would drop or rename. PostgreSQL refuses both.
-func (j *judgedStatement) findViewConflict(v *pg.ViewStmt) Finding {
-	key := j.schema.KeyOfRelation(v.GetView())
+func findViewConflict(state *schema.State, v *pg.ViewStmt) Finding {
+	key := state.KeyOfRelation(v.GetView())
 	targets := v.GetQuery().GetSelectStmt().GetTargetList()
-	if j.schema.Tables[key].Kind != schema.View || len(v.GetAliases()) > 0 || len(targets) == 0 {
+	if state.Tables[key].Kind != schema.View || len(v.GetAliases()) > 0 || len(targets) == 0 {
 		return Finding{}
 	}
 	f := Finding{Table: key, SaferSQL: "DROP VIEW " + safersql.Relation(key) + "; -- before it, and grant the privileges again after it"}
-	for i, c := range j.schema.Tables[key].Columns {
+	for i, c := range state.Tables[key].Columns {
 		if i >= len(targets) {
 			return f.withMessage("The view %s would lose its column %s.", schema.DisplayName(key), truncateName(c.Name))
 		}

@@ -87,7 +87,7 @@ func maySwitchTrigger(n *pg.Node) bool {
 func (j *judgedStatement) hasTurnedOff(key, trigger string) bool {
 	isOff, isReplica := false, false
 	for _, s := range j.plan.triggerSwitches {
-		if isOn, changesIt := j.findTriggerSwitch(s, key, trigger); changesIt {
+		if isOn, changesIt := findTriggerSwitch(j.schema, s, key, trigger); changesIt {
 			isOff = !isOn
 		}
 
@@ -101,19 +101,19 @@ func (j *judgedStatement) hasTurnedOff(key, trigger string) bool {
 }
 
 // findTriggerSwitch reports whether a statement turns a trigger on or off.
-func (j *judgedStatement) findTriggerSwitch(s access.Statement, key, trigger string) (isOn, changesIt bool) {
+func findTriggerSwitch(state *schema.State, s access.Statement, key, trigger string) (isOn, changesIt bool) {
 	if created := s.Node.GetCreateTrigStmt(); created != nil {
-		return true, created.GetTrigname() == trigger && j.schema.KeyOfRelation(created.GetRelation()) == key
+		return true, created.GetTrigname() == trigger && state.KeyOfRelation(created.GetRelation()) == key
 	}
 
 	if drop := s.Node.GetDropStmt(); drop.GetRemoveType() == pg.ObjectType_OBJECT_TRIGGER {
 		table, name := sqltree.SplitObjectOfTable(drop.GetObjects()[0])
-		return false, name == trigger && j.schema.KeyOfRelation(table) == key
+		return false, name == trigger && state.KeyOfRelation(table) == key
 	}
 
 	for _, c := range sqltree.AlterCommands(s.Node) {
 		isAboutIt := c.GetName() == "" || c.GetName() == trigger // ALL and USER have no name
-		if !isAboutIt || j.schema.KeyOfRelation(s.Node.GetAlterTableStmt().GetRelation()) != key {
+		if !isAboutIt || state.KeyOfRelation(s.Node.GetAlterTableStmt().GetRelation()) != key {
 			continue
 		}
 

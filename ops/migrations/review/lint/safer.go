@@ -152,7 +152,7 @@ func (r Rename) describeMapping(tool planner.Tool) (instruction, code string) {
 func (j *judgedStatement) addRenameAdvice(findings []Finding) {
 	for i := range findings {
 		f := &findings[i]
-		if f.Rename == nil || j.file.Step.Down || j.hasOldName(f.Table, *f.Rename) {
+		if f.Rename == nil || j.file.Step.Down || hasOldName(j.schema, f.Table, *f.Rename) {
 			f.Rename = nil
 			continue
 		}
@@ -168,11 +168,11 @@ func (j *judgedStatement) addRenameAdvice(findings []Finding) {
 	}
 }
 
-func (j *judgedStatement) hasOldName(table string, r Rename) bool {
+func hasOldName(state *schema.State, table string, r Rename) bool {
 	if r.IsTable {
-		return j.schema.HasObject(table)
+		return state.HasObject(table)
 	}
-	_, exists := j.schema.FindTable(table).Column(r.OldName)
+	_, exists := state.FindTable(table).Column(r.OldName)
 	return exists
 }
 
