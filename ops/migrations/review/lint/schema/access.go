@@ -52,6 +52,17 @@ func (a *Access) replaceRole(oldRole, newRole string) {
 	})
 }
 
+// setOptions turns the options of a view on or off.
+func (a *Access) setOptions(options []*pg.Node) {
+	for _, o := range options {
+		name := o.GetDefElem().GetDefname()
+		a.Options = ops.Subtract(a.Options, []string{name})
+		if script.IsOptionOn(options, name, script.OffByDefault) {
+			a.Options = append(a.Options, name)
+		}
+	}
+}
+
 // HasRole reports whether a role has all rights of another role. Every role has those of the empty role, PUBLIC.
 func (f Facts) HasRole(role, otherRole string) bool {
 	if role == otherRole || otherRole == "" {
@@ -109,12 +120,7 @@ func (s *State) trackCreatedRelation(n *pg.Node, created *pg.RangeVar) {
 			access.Sources, access.ViewSQL = s.listNamedRelations(view.GetQuery()), sqltree.Deparse(view.GetQuery())
 		}
 	}
-	for _, o := range view.GetOptions() {
-		name := o.GetDefElem().GetDefname()
-		if script.IsOptionOn(view.GetOptions(), name, script.OffByDefault) {
-			access.Options = append(access.Options, name)
-		}
-	}
+	access.setOptions(view.GetOptions())
 	_, exists := s.Tables[key]
 	if s.Tables == nil { // earlier migrations may have created it
 		exists = s.access.current[key].Owner != ""
@@ -222,14 +228,13 @@ func (s *State) trackRights(n *pg.Node) {
 			if n.GrantRoleStmt.GetIsGrant() {
 				s.Members[role] = slices.Concat(s.Members[role], members)
 			} else if len(n.GrantRoleStmt.GetOpt()) == 0 {
-				isRevoked := func(member string) bool { return slices.Contains(members, member) }
-				s.Members[role] = cloneWithout(s.Members[role], isRevoked)
+				s.Members[role] = ops.Subtract(s.Members[role], members)
 			}
 		}
 	case *pg.Node_AlterRoleStmt:
 		option := script.FindOption(n.AlterRoleStmt.GetOptions(), "bypassrls")
 		if role := s.roleName(n.AlterRoleStmt.GetRole()); option != nil {
-			s.BypassRLSRoles = cloneWithout(s.BypassRLSRoles, func(r string) bool { return r == role })
+			s.BypassRLSRoles = ops.Subtract(s.BypassRLSRoles, []string{role})
 			if option.GetArg().GetBoolean().GetBoolval() {
 				s.BypassRLSRoles = append(s.BypassRLSRoles, role)
 			}
@@ -247,14 +252,14 @@ func (s *State) trackDefaultPrivileges(n *pg.AlterDefaultPrivilegesStmt) {
 	changed := DefaultGrants{Kind: objectKinds[action.GetObjtype()], Role: s.session.role, Grants: s.ParseGrants(action)}
 	if action.GetIsGrant() {
 		s.DefaultGrants = append(slices.Clone(s.DefaultGrants), changed)
-		s.AssumedGrants = removeGrants(s.AssumedGrants, changed.Grants)
+		s.AssumedGrants = ops.Subtract(s.AssumedGrants, changed.Grants)
 		return
 	}
 
 	schemas := append(sqltree.NameParts(script.FindOption(n.GetOptions(), "schemas").GetArg()), "")
 	s.DefaultGrants = ops.Map(s.DefaultGrants, func(d DefaultGrants) DefaultGrants {
 		if d.Kind == changed.Kind && d.Role == changed.Role && slices.Contains(schemas, d.Schema) {
-			d.Grants = cloneWithout(d.Grants, func(g Grant) bool { return slices.Contains(changed.Grants, g) })
+			d.Grants = ops.Subtract(d.Grants, changed.Grants)
 		}
 		return d
 	})
@@ -274,14 +279,7 @@ func (s *State) trackSecurityCommand(a *Access, c *pg.AlterTableCmd) {
 	case pg.AlterTableType_AT_ChangeOwner:
 		a.replaceRole(a.Owner, s.roleName(c.GetNewowner()))
 	case pg.AlterTableType_AT_SetRelOptions:
-		options := c.GetDef().GetList().GetItems()
-		for _, o := range options {
-			name := o.GetDefElem().GetDefname()
-			a.Options = cloneWithout(a.Options, func(option string) bool { return option == name })
-			if script.IsOptionOn(options, name, script.OffByDefault) {
-				a.Options = append(a.Options, name)
-			}
-		}
+		a.setOptions(c.GetDef().GetList().GetItems())
 	case pg.AlterTableType_AT_ResetRelOptions:
 		a.Options = cloneWithout(a.Options, func(option string) bool { return script.HasOption(c.GetDef().GetList().GetItems(), option) })
 	}
@@ -335,7 +333,6 @@ func (s *State) ParseGrants(g *pg.GrantStmt) (grants []Grant) {
 
 func (s *State) trackGrantOrRevoke(g *pg.GrantStmt) {
 	grants := s.ParseGrants(g)
-	isNamed := func(existing Grant) bool { return slices.Contains(grants, existing) }
 	isOnColumns := func(grant Grant) bool {
 		return slices.ContainsFunc(g.GetPrivileges(), func(p *pg.Node) bool {
 			return strings.EqualFold(p.GetAccessPriv().GetPrivName(), grant.Right) && len(p.GetAccessPriv().GetCols()) > 0
@@ -344,14 +341,15 @@ func (s *State) trackGrantOrRevoke(g *pg.GrantStmt) {
 	change := func(key string) {
 		s.updateAccess(key, func(a *Access) {
 			if !g.GetIsGrant() {
-				a.Grants, a.ImplicitGrants = cloneWithout(a.Grants, isNamed), cloneWithout(a.ImplicitGrants, isNamed)
+				a.Grants = ops.Subtract(a.Grants, grants)
+				a.ImplicitGrants = ops.Subtract(a.ImplicitGrants, grants)
 				return
 			}
 
 			onTable := cloneWithout(grants, isOnColumns)
-			a.Grants = append(cloneWithout(a.Grants, func(existing Grant) bool { return slices.Contains(onTable, existing) }), onTable...)
+			a.Grants = append(ops.Subtract(a.Grants, onTable), onTable...)
 			a.ImplicitGrants = slices.Concat(a.ImplicitGrants, ops.Filter(grants, isOnColumns))
-			a.AssumedGrants = removeGrants(a.AssumedGrants, onTable)
+			a.AssumedGrants = ops.Subtract(a.AssumedGrants, onTable)
 		})
 	}
 	for _, o := range g.GetObjects() {
@@ -361,7 +359,7 @@ func (s *State) trackGrantOrRevoke(g *pg.GrantStmt) {
 			change(s.KeyOfRelation(o.GetRangeVar()))
 		case g.GetTargtype() == pg.GrantTargetType_ACL_TARGET_ALL_IN_SCHEMA:
 			prefix := strings.TrimPrefix(kind+" "+o.GetString_().GetSval()+".", " ")
-			for _, key := range mapKeys(s.access.current) {
+			for key := range s.access.current {
 				if strings.HasPrefix(key, prefix) {
 					change(key)
 				}
@@ -371,5 +369,3 @@ func (s *State) trackGrantOrRevoke(g *pg.GrantStmt) {
 		}
 	}
 }
-
-func mapKeys[T any](m map[string]T) []string { return slices.Collect(maps.Keys(m)) }

@@ -44,12 +44,8 @@ func FolderFacts(isSupabase bool) Facts {
 
 // WithoutAssumedGrants returns the access to a new relation under Supabase's present defaults.
 func (a Access) WithoutAssumedGrants() Access {
-	a.Grants = removeGrants(a.Grants, a.AssumedGrants)
+	a.Grants = ops.Subtract(a.Grants, a.AssumedGrants)
 	return a
-}
-
-func removeGrants(grants, removed []Grant) []Grant {
-	return cloneWithout(grants, func(g Grant) bool { return slices.Contains(removed, g) })
 }
 
 // BeginPlan forgets what earlier migrations changed, so that their objects count as existing ones. It visits only the

@@ -26,11 +26,8 @@ var ValueGeneratingExtensions = []string{"pgcrypto", "uuid-ossp", "pg_uuidv7", "
 // NewFunction returns the function that a statement creates. It is zero for other statements.
 func NewFunction(n *pg.Node) Function {
 	created := n.GetCreateFunctionStmt()
-	f := Function{Body: script.FunctionBody(n), ResultType: sqltree.UnqualifiedTypeName(created.GetReturnType())}
+	f := Function{Body: script.FunctionBody(n), ResultType: formatCatalogueName(created.GetReturnType())}
 	f.ReturnsSet = created.GetReturnType().GetSetof()
-	if len(created.GetReturnType().GetArrayBounds()) > 0 {
-		f.ResultType = "_" + f.ResultType
-	}
 	if created.GetSqlBody() != nil {
 		f.Body = sqltree.Deparse(n)
 	}

@@ -69,14 +69,16 @@ func (s *State) KeyOfNamedObject(kind string, names []string, arguments string) 
 
 // argumentTypesSQL returns the types of arguments in brackets, with their names in pg_type.
 func argumentTypesSQL(types []*pg.Node) string {
-	names := ops.Map(types, func(t *pg.Node) string {
-		prefix := ""
-		if len(t.GetTypeName().GetArrayBounds()) > 0 {
-			prefix = "_"
-		}
-		return prefix + sqltree.UnqualifiedTypeName(t.GetTypeName())
-	})
+	names := ops.Map(types, func(t *pg.Node) string { return formatCatalogueName(t.GetTypeName()) })
 	return "(" + strings.Join(names, ",") + ")"
+}
+
+// formatCatalogueName returns the name of a type in pg_type, where that of an array begins with an underscore.
+func formatCatalogueName(t *pg.TypeName) string {
+	if len(t.GetArrayBounds()) > 0 {
+		return "_" + sqltree.UnqualifiedTypeName(t)
+	}
+	return sqltree.UnqualifiedTypeName(t)
 }
 
 func listInputParameters(f *pg.CreateFunctionStmt) []*pg.Node {
@@ -145,7 +147,7 @@ func (s *State) trackCreatedObject(n *pg.Node, key string, mayReplace bool) {
 // trackDroppedObject records that an object is gone. A schema takes its functions and types with it.
 func (s *State) trackDroppedObject(key string) {
 	if kind, schema, _ := SplitObjectKey(key); kind == "schema" {
-		for _, known := range mapKeys(s.access.current) {
+		for known := range s.access.current {
 			if _, name, _ := SplitObjectKey(known); strings.HasPrefix(name, schema+".") {
 				s.access.remove(known)
 			}

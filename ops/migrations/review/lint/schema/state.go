@@ -97,7 +97,7 @@ func (s *State) ExistedBeforePlan(key string) bool { return !s.created[key] && !
 // MayHaveCreated reports whether the plan may have created an object with this name, in any schema.
 func (s *State) MayHaveCreated(name string) bool {
 	hasName := func(key string) bool { return strings.HasSuffix(key, "."+name) }
-	return s.addsExtension || s.newNames[name] || slices.ContainsFunc(mapKeys(s.created), hasName)
+	return s.addsExtension || s.newNames[name] || slices.ContainsFunc(slices.Collect(maps.Keys(s.created)), hasName)
 }
 
 // ResolvesNamesAsBeforePlan reports whether the names in a statement certainly mean the same as before the plan.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
@@ -155,12 +156,10 @@ func (f Facts) tablesThatMayMention(key string) []string {
 
 // TableOfIndex returns the key of the table to which an index belongs, or "" if it is unknown.
 func (f Facts) TableOfIndex(index string) string {
+	indexSchema, name := SplitKey(index)
 	for _, key := range f.tablesThatMayMention(index) {
-		schema, _ := SplitKey(key)
-		for _, i := range f.Tables[key].Indexes {
-			if RelationKey(schema, i.Name) == index {
-				return key
-			}
+		if _, hasIndex := f.Tables[key].Index(name); hasIndex && strings.HasPrefix(key, indexSchema+".") {
+			return key
 		}
 	}
 	return ""

@@ -1,5 +1,11 @@
 package schema
 
+import (
+	"slices"
+
+	"github.com/dbbot/dbbot/ops"
+)
+
 // tableVersion is a table at one moment, or its absence.
 type tableVersion struct {
 	table  Table
@@ -44,18 +50,11 @@ func (s *State) TableBeforePlan(key string) (t Table, existed bool) {
 // recordMentions adds the indexes, partitions, parent and referenced tables of a table to Facts.mentionedBy.
 func (s *State) recordMentions(key string, t Table) {
 	schema, _ := SplitKey(key)
-	for _, i := range t.Indexes {
-		addToSet(s.mentionedBy, RelationKey(schema, i.Name), key)
-	}
-	for _, c := range t.Constraints {
-		if c.ReferencedTable != "" {
-			addToSet(s.mentionedBy, c.ReferencedTable, key)
+	indexes := ops.Map(t.Indexes, func(i Index) string { return RelationKey(schema, i.Name) })
+	referenced := ops.Map(t.Constraints, func(c Constraint) string { return c.ReferencedTable })
+	for _, mentioned := range slices.Concat(indexes, referenced, t.Partitions, []string{t.Parent}) {
+		if mentioned != "" {
+			addToSet(s.mentionedBy, mentioned, key)
 		}
-	}
-	for _, partition := range t.Partitions {
-		addToSet(s.mentionedBy, partition, key)
-	}
-	if t.Parent != "" {
-		addToSet(s.mentionedBy, t.Parent, key)
 	}
 }

@@ -103,18 +103,13 @@ func (f Facts) TypeKey(t *pg.TypeName) string {
 }
 
 func (f Facts) isKnownType(key string) bool {
-	if _, isDomain := f.Domains[key]; isDomain {
-		return true
-	}
-	if _, isColumnType := f.BinaryCoercible[key]; isColumnType {
-		return true
-	}
-	for _, coercibleTypes := range f.BinaryCoercible {
-		if _, isTarget := coercibleTypes[key]; isTarget {
+	for columnType, coercibleTypes := range f.BinaryCoercible {
+		if _, isTarget := coercibleTypes[key]; isTarget || columnType == key {
 			return true
 		}
 	}
-	return false
+	_, isDomain := f.Domains[key]
+	return isDomain
 }
 
 // HasType reports whether a column has the type that a statement names, with any length.
