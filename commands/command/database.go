@@ -31,7 +31,7 @@ type Database struct {
 	WritesCommitStatuses bool
 	ReleaseGates         []string // where releases wait for it: the names of apps, and release.StatusGate
 
-	NoRehearsalReason string // a sentence if this process never rehearses, whatever the settings say
+	IsOfLocalMCP bool // this process never rehearses, whatever the settings say
 }
 
 // LocalCopies is the folder on dbbot's own disk for the backups before changes.

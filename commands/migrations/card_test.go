@@ -167,15 +167,16 @@ func TestMeasuredTimeReplacesEstimateOnCard(t *testing.T) {
 		return rehearse.Observation{Steps: []rehearse.Step{{Statements: []rehearse.Statement{index}}}}
 	}
 	for want, observed := range map[string]rehearse.Observation{
-		"For about 2 seconds, nobody can write to orders.":    {Gaps: NewGaps(gap.Refused, "There is no backup.")},
-		"For about 40 seconds, nobody can write to orders.":   measure(40 * time.Second),
-		"For less than a second, nobody can write to orders.": measure(300 * time.Millisecond),
+		"For about 2 seconds, nobody can write to orders.":   {Gaps: NewGaps(gap.Refused, "There is no backup.")},
+		"For about 40 seconds, nobody can write to orders.":  measure(40 * time.Second),
+		"It blocks writes to orders for less than a second.": measure(300 * time.Millisecond),
 		"": measure(time.Millisecond),
 	} {
 		s.Tools.Rehearsals = FakeRehearser{OnRows: observed, IsDisabled: true}
 		rehearsal, _ := s.Tools.RehearseOnRows(t.Context(), r)
 		card := requests.CardView(r, requests.CardFacts{Rehearsal: rehearsal}).FormatText()
-		if got := regexp.MustCompile(`For .* nobody can.*`).FindAllString(card, -1); strings.Join(got, "") != want {
+		waits := regexp.MustCompile(`For .* nobody can.*|It blocks.*`).FindAllString(card, -1)
+		if strings.Join(waits, "") != want {
 			t.Errorf("got\n%s\nwant only this wait: %q", card, want)
 		}
 	}

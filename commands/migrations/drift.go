@@ -49,17 +49,16 @@ func (d DatabaseMigrations) driftSection() *answer.Section {
 	}
 }
 
-// describeDrift is driftSection for a proposal.
+// describeDrift is driftSection for a proposal. A card only counts the objects.
 func (d DatabaseMigrations) describeDrift() []proposal.Note {
 	section := d.driftSection()
 	if section == nil {
 		return nil
 	}
 
-	section.Lines = listDriftedObjects(d.drift)
-	notes := proposal.ConvertSection(section)
-	notes[len(notes)-1].Advice = []answer.Text{describeHowToEndDrift(d.Target)}
-	return notes
+	note := proposal.ConvertSection(section)[0]
+	note.Advice = section.Lines
+	return []proposal.Note{note}
 }
 
 func describeBaseline(drift planner.Drift) answer.Text {

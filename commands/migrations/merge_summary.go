@@ -76,8 +76,10 @@ func (t Tools) findLastDeferRequest(ctx context.Context, target ops.Target) (app
 	}
 
 	found, err := t.Requests.ListRequests(ctx, approval.Filter{
-		Databases: []string{target.Database}, Command: command.MigrateDeferInfo.Path,
-		States: []approval.State{approval.Succeeded}, Limit: 1,
+		Databases: []string{target.Database},
+		Command:   command.MigrateDeferInfo.Path,
+		States:    []approval.State{approval.Succeeded},
+		Limit:     1,
 	})
 	if err != nil || len(found) == 0 {
 		return 0, err

@@ -97,12 +97,10 @@ func (t Tools) reviewSteps(
 		return err
 	}
 
-	if !request.CanRehearse {
-		off := gap.New(gap.TurnedOff)
-		if reason := t.Databases[m.Target.Database].NoRehearsalReason; reason != "" {
-			off.Err = &ops.Error{Message: reason}
-		}
-		m.Gaps.Add(gap.Skipped, off)
+	if t.Databases[m.Target.Database].IsOfLocalMCP {
+		m.Gaps.Add(gap.Skipped, gap.New(gap.LocalMCP))
+	} else if !request.CanRehearse {
+		m.Gaps.Add(gap.Skipped, gap.New(gap.TurnedOff))
 	}
 	if len(m.Harms.OfDetector(harm.Names).ListWarnings()) > 0 {
 		m.usedColumns, _ = t.readUsedColumns(ctx, m.DatabaseMigrations) // a deferral reads them again, or fails

@@ -170,9 +170,11 @@ func (p pullRequestReview) addModelProblem(ctx context.Context, view *answer.Vie
 		return err
 	}
 
-	problem, title := answer.Paragraph(ops.Unknown, answer.PlainText(check.DescribeProblem())), view.Title
+	problem := answer.Paragraph(ops.Unknown, answer.PlainText(check.DescribeProblem()))
+	title := view.Title
 	if len(check.Missing) > 0 {
-		problem.Severity, problem.Lines = ops.Critical, answer.NonEmptyLines(MissingMigrationFix)
+		problem.Severity = ops.Critical
+		problem.Lines = answer.NonEmptyLines(MissingMigrationFix)
 		title = "A migration is missing"
 	}
 	if view.Title == "" {
@@ -180,7 +182,8 @@ func (p pullRequestReview) addModelProblem(ctx context.Context, view *answer.Vie
 	}
 
 	plan := view.Parts
-	view.Title, view.Parts = cmp.Or(title, "The models were not checked"), nil
+	view.Title = cmp.Or(title, "The models were not checked")
+	view.Parts = nil
 	view.AddWithSeverity(problem)
 	view.Parts = append(view.Parts, plan...)
 	return nil
@@ -188,7 +191,8 @@ func (p pullRequestReview) addModelProblem(ctx context.Context, view *answer.Vie
 
 // checkModels compares with the commit at which the pull request left its base, so it judges only its own models.
 func (p pullRequestReview) checkModels(ctx context.Context) (ModelCheck, error) {
-	files := p.tools.readMigrationFilesAfterMerge(ctx, wantedSteps{target: p.target, revision: p.pull.Head.SHA, baseBranch: p.pull.Base.Ref})
+	wanted := wantedSteps{target: p.target, revision: p.pull.Head.SHA, baseBranch: p.pull.Base.Ref}
+	files := p.tools.readMigrationFilesAfterMerge(ctx, wanted)
 	switch {
 	case errors.Is(files.Err, ops.ErrUnavailable):
 		return ModelCheck{}, files.Err

@@ -141,8 +141,8 @@ func (s StatementReview) AddToCard(view *answer.View, sql string) {
 
 // PlanStatementRecovery chooses the backup or the restore point for a statement that may lose data, and adds it to
 // the review. The result is zero for all other statements.
-func (t Tools) PlanStatementRecovery(ctx context.Context, review *StatementReview, risk ops.Risk) (RecoveryPlan, error) {
-	p := &review.preview
+func (t Tools) PlanStatementRecovery(ctx context.Context, s *StatementReview, risk ops.Risk) (RecoveryPlan, error) {
+	p := &s.preview
 	if !p.needsBackup() {
 		return RecoveryPlan{}, nil
 	}
@@ -151,12 +151,14 @@ func (t Tools) PlanStatementRecovery(ctx context.Context, review *StatementRevie
 	p.backup.rule.RequireBackup = 0 // it applies only to migrations
 	t.requireRecoveryPointForLoss(ctx, p.Target, &p.backup)
 	p.noteOmittedRows()
-	return RecoveryPlan{Backup: p.backup.plannedBackup(), RestorePoint: plannedPointOf(p.backup.restorePoint)}, p.backup.checkFulfilled()
+	plan := RecoveryPlan{Backup: p.backup.plannedBackup(), RestorePoint: plannedPointOf(p.backup.restorePoint)}
+	return plan, p.backup.checkFulfilled()
 }
 
 // RunAfterRecoveryPoint calls run only if the recovery point could be created, and adds that point to the result.
 func (t Tools) RunAfterRecoveryPoint(
-	ctx context.Context, r approval.Request, alias string, p RecoveryPlan, progress ops.Progress, run func() (answer.View, error),
+	ctx context.Context, r approval.Request, alias string, p RecoveryPlan, progress ops.Progress,
+	run func() (answer.View, error),
 ) (answer.View, error) {
 	point, err := t.createRecoveryPoint(ctx, r, alias, p, "Nothing was run", progress)
 	if err != nil {
@@ -172,7 +174,9 @@ func (t Tools) RunAfterRecoveryPoint(
 }
 
 // AddOrphanedRecoveryPoint adds the recovery point that a dead process has created to the result of its run.
-func (t Tools) AddOrphanedRecoveryPoint(ctx context.Context, r approval.Request, alias string, p RecoveryPlan, view answer.View) answer.View {
+func (t Tools) AddOrphanedRecoveryPoint(
+	ctx context.Context, r approval.Request, alias string, p RecoveryPlan, view answer.View,
+) answer.View {
 	return t.findRecoveryPoint(ctx, r, alias, p).addRecoverySection(view, alias)
 }
 

@@ -14,7 +14,6 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/reverse"
-	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
 	"github.com/dbbot/dbbot/ops/migrations/runner"
 	"github.com/dbbot/dbbot/ops/rows/relation"
 	"github.com/dbbot/dbbot/ops/rows/saved"
@@ -230,7 +229,7 @@ func (s storedReverses) explainMissingReverse(err error, status planner.Status) 
 	name := planner.FindIrreversibleName(err)
 	step, _ := ops.Find(status.ListLastUpSteps(), func(step planner.RecordedStep) bool { return step.Name == name })
 	run, _ := ops.Find(s, func(run reverse.Run) bool { return run.Request == step.Request })
-	if name == "" || run.IrreversibleFile != name || run.Reason == rehearse.NotRehearsedReason {
+	if name == "" || run.IrreversibleFile != name || run.LacksRehearsal {
 		return err
 	}
 	return &ops.Error{

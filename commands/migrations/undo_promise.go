@@ -116,7 +116,7 @@ func findUndoObstacle(steps []apply.PreparedStep, set reverse.Set) (name, reason
 		case set.Obstacle != nil && set.Obstacle.Step < len(steps):
 			return steps[set.Obstacle.Step].Step.Migration.Name, set.Obstacle.Reason
 		default:
-			return s.Step.Migration.Name, rehearse.NotRehearsedReason
+			return s.Step.Migration.Name, "dbbot writes a reverse only after a complete rehearsal."
 		}
 	}
 	return "", ""

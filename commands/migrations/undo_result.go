@@ -88,6 +88,7 @@ func (u undoRecording) buildRun(stepCount int) (run reverse.Run, failures []erro
 	}
 
 	run.IrreversibleFile, run.Reason = findUndoObstacle(u.steps[:stepCount], kept)
+	run.LacksRehearsal = kept.Obstacle == nil && !u.steps[0].Step.File().IsOfPrisma8
 	return run, failures
 }
 

@@ -42,6 +42,6 @@ func TestOwnQueriesDoNotCountAsStatementsOfTheApplication(t *testing.T) {
 	workload := compare.ReadWorkload(t.Context(), live.conn, toolhistory.TableName{})
 	got := ops.Map(workload.Statements, func(s compare.RecordedStatement) string { return s.Text })
 	if !slices.Equal(got, []string{typedSQL}) {
-		t.Errorf("got the statements %q, want only the typed one. %s", got, workload.UnreadReason)
+		t.Errorf("got the statements %q, want only the typed one. %v", got, workload.ReadErr)
 	}
 }

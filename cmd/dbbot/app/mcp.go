@@ -70,7 +70,7 @@ func (m MCPCommand) newApp(p *terminal.Process) (*App, error) {
 	for _, d := range cfg.Databases {
 		if d.Migrations != nil {
 			d.Migrations.Rehearse = config.RehearseNever
-			d.Migrations.NoRehearsalReason = "dbbot mcp never rehearses. For that, ask in Slack, or use /db agent."
+			d.Migrations.IsOfLocalMCP = true
 		}
 	}
 	return newQuietTerminalApp(cfg, p)

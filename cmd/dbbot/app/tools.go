@@ -180,7 +180,7 @@ func newDatabases(cfg config.Config) map[string]command.Database {
 
 			WritesCommitStatuses: d.WritesCommitStatuses(),
 			ReleaseGates:         listReleaseGates(cfg, d),
-			NoRehearsalReason:    cmp.Or(d.Migrations, &config.Migrations{}).NoRehearsalReason,
+			IsOfLocalMCP:         cmp.Or(d.Migrations, &config.Migrations{}).IsOfLocalMCP,
 		}
 	}
 	return all

@@ -132,7 +132,7 @@ type Migrations struct {
 	RehearsalURL ops.Secret   `yaml:"rehearsal_url"` // the server for that; never production
 	Git          *Git         `yaml:"git"`           // the repository with dir; default: a folder on this machine
 
-	NoRehearsalReason string `yaml:"-"` // a sentence if this process has turned rehearsals off
+	IsOfLocalMCP bool `yaml:"-"` // this process is dbbot mcp, which never rehearses
 }
 
 // UsesOnlyTemporaryServer reports whether no setting allows rehearsals on a server of the team.

@@ -33,7 +33,9 @@ func TestPageLeadsOnAfterApprovedMistakeInBrowser(t *testing.T) {
 	page.waitUntil(`!` + findMessageJS(request) + `.innerText.includes("is trying it")`)
 	page.expectEvidenceOfMistake(card)
 	page.pressInMessage(request, "Show plan")
-	page.expectAllStatementsChecked(page.waitForMessage("live statements checked"))
+	plan := page.waitForMessage("live statements checked")
+	page.expectAllStatementsChecked(plan)
+	page.expectText(plan, `UPDATE products SET stock`, `SELECT stock AS in_stock`)
 
 	page.openNextStep("Migration")
 	page.approveLossAsLee("Request #1")
@@ -126,11 +128,10 @@ func (b *browserPage) pressAction(outcome string) {
 	b.waitUntil(`document.querySelector("#guide").innerText.includes(` + quoteJS(outcome) + `)`)
 }
 
-// expectEvidenceOfMistake checks the facts on a card: the lost values, the failing statement and the safe way.
+// expectEvidenceOfMistake checks the facts on a card: the lost values and the failing statement.
 func (b *browserPage) expectEvidenceOfMistake(card string) {
 	b.Helper()
-	b.expectText(card, `600 values`, `🟠\s*1 live statement will fail`, `UPDATE products SET stock`,
-		`SELECT stock AS in_stock`)
+	b.expectText(card, `600 values`, `🟠\s*1 live statement will fail`, `"stock" .*does not exist`)
 }
 
 func (b *browserPage) expectAllStatementsChecked(plan string) {

@@ -221,8 +221,8 @@ func describeCalls(s compare.LiveStatement) answer.Text {
 // describeUncheckedStatements says why live statements were not checked. It is empty if the card's figures say it all.
 func describeUncheckedStatements(report compare.StatementReport) string {
 	switch {
-	case report.UnreadReason != "":
-		return "Live statements were not checked. " + report.UnreadReason
+	case report.ReadErr != nil:
+		return "Live statements were not checked. " + report.ReadErr.Message
 	case report.HiddenCount > 0:
 		return hiddenStatementText
 	case report.Total == 0:

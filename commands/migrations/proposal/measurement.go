@@ -133,11 +133,15 @@ func describeMeasuredWaits(harms harm.List, o rehearse.Observation) (described [
 	}
 
 	locks := Harm{Note: Note{Topic: RisksTopic, Subject: LocksSubject}}
-	if len(tables) > 0 {
-		locks.Sentence = describeWaits(tables, wording.FormatApproximateDuration(tables[0].InServer))
+	if len(tables) == 0 {
+		return append(described, locks)
 	}
+
+	duration := wording.FormatApproximateDuration(tables[0].InServer)
+	locks.Sentence = answer.Textf("It %s for %s.", forecastWaits(tables), duration)
 	if harms.OfKind(harm.Blocks).WorstLevel() == ops.Warning {
 		locks.Level = ops.Warning
+		locks.Sentence = describeWaits(tables, duration)
 		locks.Forecast = forecastWaits(tables)
 	}
 	return append(described, locks)

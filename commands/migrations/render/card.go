@@ -139,12 +139,13 @@ func buildParagraphs(notes []proposal.Harm, reader Reader) (paragraphs []*answer
 		}
 
 		if len(note.Sentence) > 0 {
+			sentence := labelSentence(note.Note, previous.Label)
 			isSameKind := note.Topic == previous.Topic && note.Level == previous.Level &&
 				note.Subject == previous.Subject
 			if isSameKind && len(last.Lines)+len(lines)+2 <= maxParagraphLines {
-				last.Lines = append(last.Lines, labelSentence(note.Note, previous.Label))
+				last.Lines = append(last.Lines, sentence)
 			} else {
-				last = answer.Paragraph(note.Level, labelSentence(note.Note, ""))
+				last = answer.Paragraph(note.Level, sentence)
 				last.Subject = note.Subject
 				last.IsMeasured = note.IsMeasured
 				paragraphs = append(paragraphs, last)
@@ -204,13 +205,17 @@ func listChanges(p proposal.Proposal, sql string) []answer.Part {
 	size := answer.FormatGroupedCount(int64(strings.Count(sql, "\n")+1), "line") + " of SQL"
 	isWritten := slices.ContainsFunc(p.Files, func(f proposal.File) bool { return !f.IsGenerated })
 
+	isMissingInTitle := func(change string) bool {
+		return !strings.Contains(strings.ToLower(p.Titles.Change), strings.ToLower(change))
+	}
+
 	lines := []answer.Text{{answer.StrongSpan("In " + size + ":")}}
 	switch {
 	case !isWritten && len(p.Changes.List) == 0:
 		return nil
 	case !isWritten:
 		lines = []answer.Text{{answer.StrongSpan("Schema:")}}
-	case len(p.Changes.List) == 0, slices.Equal(p.Changes.List, []string{p.Titles.Change}):
+	case !slices.ContainsFunc(p.Changes.List, isMissingInTitle):
 		return []answer.Part{{Section: answer.Paragraph(ops.NoSeverity, answer.Textf("The plan has %s.", size))}}
 	}
 	for _, change := range p.Changes.List {

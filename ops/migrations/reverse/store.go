@@ -42,6 +42,8 @@ type Run struct {
 	Unsummarized []StoredFile `json:",omitempty"`
 
 	IrreversibleFile, Reason string // the last file without a reverse, and a sentence about it; may be empty
+
+	LacksRehearsal bool `json:",omitempty"` // nothing has tried to write a reverse
 }
 
 // StoredFile also says what the history needs of the file, because a revert removes that from the folder.

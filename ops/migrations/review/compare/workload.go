@@ -37,11 +37,11 @@ var workloadSQL string
 
 // Workload is what pg_stat_statements has recorded of the application in the real database.
 type Workload struct {
-	Statements   []RecordedStatement // the most frequent ones
-	Total        int                 // includes the statements beyond the limits
-	HiddenCount  int                 // further statements, whose texts dbbot's role may not read
-	SearchPaths  map[string]string   // of the roles that have their own
-	UnreadReason string              // a sentence if pg_stat_statements could not be read
+	Statements  []RecordedStatement // the most frequent ones
+	Total       int                 // includes the statements beyond the limits
+	HiddenCount int                 // further statements, whose texts dbbot's role may not read
+	SearchPaths map[string]string   // of the roles that have their own
+	ReadErr     *ops.Error          // nil unless pg_stat_statements could not be read
 
 	PreferredNames []string // see ReadWorkload
 	UnlistedCount  int      // repeated statements beyond the limits that contain one of these names
@@ -129,7 +129,7 @@ func ReadWorkload(
 	var names []string
 	err := conn.QueryRow(ctx, extensionAndTablesSQL, relations, maxPreferredNames).Scan(&schema, &names)
 	if errors.Is(err, pgx.ErrNoRows) {
-		return Workload{UnreadReason: "The extension pg_stat_statements is not installed."}
+		return Workload{ReadErr: &ops.Error{Message: "The extension pg_stat_statements is not installed."}}
 	}
 
 	if err == nil {
@@ -140,7 +140,7 @@ func ReadWorkload(
 		workload.PreferredNames = names
 	}
 	if err != nil {
-		return Workload{UnreadReason: "pg_stat_statements could not be read."}
+		return Workload{ReadErr: &ops.Error{Message: "pg_stat_statements could not be read."}}
 	}
 	return workload
 }
@@ -167,7 +167,7 @@ type StatementReport struct {
 	Failing      []LiveStatement // the most frequent first
 	Retyped      []LiveStatement // they still work, but their parameters or results have other types
 	HiddenCount  int             // see Workload
-	UnreadReason string
+	ReadErr      *ops.Error
 
 	Recorded []RecordedStatement // the present workload, see UpdateUsage
 }
@@ -185,7 +185,7 @@ func (l LiveStatement) IdentifyFailure() string {
 }
 
 func compareStatements(workload Workload, before, after []outcome, changedTables []string) StatementReport {
-	report := StatementReport{Total: workload.Total, HiddenCount: workload.HiddenCount, UnreadReason: workload.UnreadReason}
+	report := StatementReport{Total: workload.Total, HiddenCount: workload.HiddenCount, ReadErr: workload.ReadErr}
 	if len(changedTables) > 0 {
 		report.Skipped = workload.countUnknownUses(changedTables)
 	}

@@ -38,7 +38,7 @@ func TestLiveStatementsThatFailAfterMigrationAreReported(t *testing.T) {
 	url := startServer(t)
 	owner, web := connectAs(t, url, "app"), connectAs(t, url, "web")
 	history := toolhistory.GolangMigrateHistory
-	if got := ReadWorkload(t.Context(), owner, history).UnreadReason; !strings.Contains(got, "not installed") {
+	if got := ReadWorkload(t.Context(), owner, history).ReadErr; !strings.Contains(got.Message, "not installed") {
 		t.Errorf("without the extension: got %q, want that it is not installed", got)
 	}
 

@@ -11,7 +11,8 @@ var (
 	FromFork = Kind{text: "No branch of the repository has this commit, so it may come from a fork. " +
 		"dbbot sends such SQL to no database."}
 	UnknownOrigin = Kind{text: "dbbot could not check whether the files come from a fork: {error}"}
-	TurnedOff     = Kind{text: "The setting rehearse is off in dbbot.yml.", isFallback: true}
+	LocalMCP      = Kind{text: "dbbot mcp never rehearses. For that, ask in Slack, or use /db agent."}
+	TurnedOff     = Kind{text: "The setting rehearse is off in dbbot.yml."}
 	ResumedFile   = Kind{text: "The run continues in the middle of a file."}
 	ReaderOnly    = Kind{text: "dbbot only rehearses for people who may request the migration."}
 	Unmerged      = Kind{text: "dbbot does not try unmerged files on the live server."}

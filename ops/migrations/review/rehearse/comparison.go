@@ -41,7 +41,7 @@ func (r *rehearsal) readWorkload(ctx context.Context) compare.Workload {
 
 	settings := map[string]string{"search_path": "pg_catalog", "statement_timeout": milliseconds(readTimeout), "transaction_read_only": "on"}
 	all := compare.ReadWorkload(ctx, connect.Reader{Conn: conn, Settings: settings}, r.real.history, relations...)
-	if all.UnreadReason == "" && all.Total >= own.Total {
+	if all.ReadErr == nil && all.Total >= own.Total {
 		return all
 	}
 	return own

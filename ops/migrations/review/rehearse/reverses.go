@@ -23,11 +23,8 @@ import (
 // reversesTimeout limits the generation of all reverses of a run.
 const reversesTimeout = 20 * time.Second
 
-// These are reasons of a reverse.Obstacle.
-const (
-	NotRehearsedReason = "dbbot writes a reverse only after a complete rehearsal."
-	actsOutsideReason  = "It may act outside the database, through a scheduled job, a secret or a web request."
-)
+// actsOutsideReason is that of a reverse.Obstacle.
+const actsOutsideReason = "It may act outside the database, through a scheduled job, a secret or a web request."
 
 // fileObserver collects what a reverse needs to know about each file. A nil observer does nothing.
 type fileObserver struct {

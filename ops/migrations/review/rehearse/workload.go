@@ -54,8 +54,8 @@ func (t *trial) runBesideWorkload(ctx context.Context, runner *fileRunner) error
 	}
 	if len(started) == 0 {
 		unmeasured := gap.New(gap.NoWorkload)
-		if reason := t.db.job.workload.UnreadReason; reason != "" {
-			unmeasured.Err = &ops.Error{Message: reason}
+		if err := t.db.job.workload.ReadErr; err != nil {
+			unmeasured.Err = err
 		}
 		t.Gaps.Add(gap.Waits, unmeasured)
 	}
