@@ -27,11 +27,12 @@ func ListHarms(r review.Result) (harms []Harm) {
 	others := joinSimilarHarms(ops.Map(ops.Filter(warnings, isOther), omitRowEstimate))
 	slices.SortStableFunc(others, func(a, b harm.Harm) int { return cmp.Compare(a.Kind, b.Kind) })
 
+	forecast := newForecaster(r)
 	harms = ops.Map(others, func(h harm.Harm) Harm {
-		return Harm{Note: describeHarm(r, h), IsHeld: h.Finding.Holder != nil, Forecast: forecastHarm(r, h)}
+		return Harm{Note: describeHarm(r, h), IsHeld: h.Finding.Holder != nil, Forecast: forecast(h)}
 	})
 	failureCount := len(others.OfKind(harm.Fails))
-	losses := describeLosses(r, ops.Map(warnings.OfKind(harm.LosesData), omitRowEstimate))
+	losses := describeLosses(r, ops.Map(warnings.OfKind(harm.LosesData), omitRowEstimate), forecast)
 	harms = slices.Insert(harms, failureCount, losses...)
 	harms = append(harms, describeBlockedTables(r)...)
 	harms = append(harms, NewHarms(NewNotes(RisksTopic, ops.Warning, describeEarlierLosses(r)...)...)...)
@@ -72,7 +73,7 @@ func locksRows(h harm.Harm) bool {
 	return h.Kind == harm.Blocks && h.Finding.Table != "" && IsAboutLockedRows(h.Finding)
 }
 
-func formatRowLocksSubject(h harm.Harm) string { return "row locks " + string(h.Subject.Table) }
+func formatRowLocksSubject(h harm.Harm) string { return "row locks " + string(h.Object.Table) }
 
 // topicsByEffect and topicsByDetector give each harm its section of the plan.
 var (
@@ -124,75 +125,89 @@ func describeHarm(r review.Result, h harm.Harm) Note {
 	}
 
 	hasSameSubject := func(other harm.Harm) bool { return other.Subject == h.Subject }
-	isOnlyError := len(ops.Filter(r.Harms, hasSameSubject)) == 1 // PostgreSQL reports only the first
-	if h.Kind == harm.Fails && isOnlyError {
+	if h.Kind == harm.Fails && len(ops.Filter(r.Harms, hasSameSubject)) == 1 { // a rehearsal shows only one error
 		note.Subject = h.Subject.String()
 	}
 	return note
 }
 
+// consequence has the words for a kind of harm: before its sentence, and in a title.
+type consequence struct{ label, forecast string }
+
+var (
+	possibleConsequences = map[harm.Kind]consequence{
+		harm.Fails:           {"It may fail", "may fail"},
+		harm.LosesData:       {"Data may be lost", "may lose data"},
+		harm.BreaksQueries:   {"Queries may fail", "may break queries"},
+		harm.BreaksOlderCode: {"Live code may fail", "may break live code"},
+		harm.ChangesAccess:   {"", "changes access"},
+		harm.Blocks:          {"Other sessions wait", ""},
+	}
+	certainConsequences = map[harm.Kind]consequence{
+		harm.Fails:           {"It will fail", "will fail"},
+		harm.LosesData:       {"Data will be lost", "loses data"},
+		harm.BreaksQueries:   {"Queries will fail", "breaks queries"},
+		harm.BreaksOlderCode: {"Live code may fail", "breaks live code"},
+	}
+)
+
+func findConsequence(h harm.Harm) consequence {
+	isCertain := h.Evidence == harm.Observed
+	if h.Kind == harm.LosesData {
+		isCertain = h.Level == ops.Critical
+	}
+	if certain, exists := certainConsequences[h.Kind]; exists && isCertain {
+		return certain
+	}
+	return possibleConsequences[h.Kind]
+}
+
 // nameConsequence returns the words before a finding of the linter, whose message says only what the SQL does.
 func nameConsequence(h harm.Harm) string {
-	isCertain := h.Evidence == harm.Observed
 	switch {
-	case h.Kind == harm.LosesData && h.Level == ops.Critical:
-		return "Data will be lost"
-	case h.Kind == harm.LosesData:
-		return "Data may be lost"
-	case h.Detector != harm.Linter:
-		return ""
-	case h.Kind == harm.Fails && isCertain:
-		return "It will fail"
-	case h.Kind == harm.Fails:
-		return "It may fail"
-	case h.Kind == harm.BreaksQueries && isCertain:
-		return "Queries will fail"
-	case h.Kind == harm.BreaksQueries:
-		return "Queries may fail"
-	case h.Kind == harm.BreaksOlderCode:
-		return "Live code may fail"
 	case h.Finding.Rule == "table-held":
 		return "The run may wait"
-	case h.Kind == harm.Blocks && h.Finding.Table != "":
-		return "Other sessions wait"
+	case h.Detector != harm.Linter, h.Kind == harm.Blocks && h.Finding.Table == "":
+		return ""
 	}
-	return ""
+	return findConsequence(h).label
 }
 
 func describeFinding(f lint.Finding) answer.Text {
 	return answer.PlainText(f.Message + describeAllowance(f))
 }
 
-// forecastHarm returns the words for a title, or "" if other harms are worse. If the files fail, nothing else happens.
-func forecastHarm(r review.Result, h harm.Harm) string {
-	isCertain := slices.ContainsFunc(r.Harms.OfKind(h.Kind).ListWarnings(), func(other harm.Harm) bool {
-		return other.Detector == harm.Statements || (other.Evidence == harm.Observed && other.Level == ops.Critical)
-	})
-	switch {
-	case r.WillFail():
-		return "will fail"
-	case r.MayFail():
-		return "may fail"
-	case h.Level < r.Harms.WorstLevel():
-		return ""
-	case h.Kind == harm.Fails:
-		return "may fail"
-	case h.Kind == harm.LosesData:
-		return lossForecasts[h.Level]
-	case h.Kind == harm.BreaksQueries && isCertain:
-		return "breaks queries"
-	case h.Kind == harm.BreaksQueries:
-		return "may break queries"
-	case h.Kind == harm.BreaksOlderCode && isCertain:
-		return "breaks live code"
-	case h.Kind == harm.BreaksOlderCode:
-		return "may break live code"
-	case h.Kind == harm.ChangesAccess:
-		return "changes access"
-	case h.Kind == harm.Blocks && hasDuration(h.Finding) && forecastTableLock(r) == "":
-		return "locks many rows of " + schema.DisplayName(h.Finding.Table)
+// newForecaster returns a function with the words for a title, or "" if other harms are worse. If the files fail,
+// nothing else happens.
+func newForecaster(r review.Result) func(harm.Harm) string {
+	failure := ""
+	if r.WillFail() {
+		failure = "will fail"
+	} else if r.MayFail() {
+		failure = "may fail"
 	}
-	return ""
+
+	isCertain := map[harm.Kind]bool{}
+	for _, h := range r.Harms.ListWarnings() {
+		isProved := h.Detector == harm.Statements || (h.Evidence == harm.Observed && h.Level == ops.Critical)
+		isCertain[h.Kind] = isCertain[h.Kind] || isProved
+	}
+
+	worst := r.Harms.WorstLevel()
+	blocksTable := forecastTableLock(r) != ""
+	return func(h harm.Harm) string {
+		switch {
+		case failure != "" || h.Level < worst:
+			return failure
+		case h.Kind == harm.Blocks && hasDuration(h.Finding) && !blocksTable:
+			return "locks many rows of " + schema.DisplayName(h.Finding.Table)
+		case h.Kind == harm.LosesData:
+			return findConsequence(h).forecast
+		case isCertain[h.Kind] && (h.Kind == harm.BreaksQueries || h.Kind == harm.BreaksOlderCode):
+			return certainConsequences[h.Kind].forecast
+		}
+		return possibleConsequences[h.Kind].forecast
+	}
 }
 
 // describeFailure says which statement failed in a rehearsal, and whether the real run would fail too.

@@ -16,13 +16,11 @@ import (
 // minJoinedDrops is the number of dropped tables or columns from which one sentence names them all.
 const minJoinedDrops = 3
 
-var lossForecasts = map[ops.Severity]string{ops.Critical: "loses data", ops.Warning: "may lose data"}
-
 // droppedKinds are the words for the objects of the rules that drop.
 var droppedKinds = map[string]string{"drop-table": "tables", "drop-column": "columns"}
 
 // describeLosses has a harm for each loss, but states equal losses and many drops only once.
-func describeLosses(r review.Result, losses harm.List) []Harm {
+func describeLosses(r review.Result, losses harm.List, forecast func(harm.Harm) string) []Harm {
 	countsByRule := map[string]int{}
 	for _, h := range losses {
 		countsByRule[h.Finding.Rule]++
@@ -52,12 +50,12 @@ func describeLosses(r review.Result, losses harm.List) []Harm {
 		}
 
 		note := Note{Topic: DataLossTopic, Level: first.Level, Sentence: describeFinding(f)}
-		note.Label = nameConsequence(first)
+		note.Label = findConsequence(first).label
 		if first.Subject.Measure == harm.DeletedRows {
 			note.Subject = first.Subject.String()
 			note.IsMeasured = first.Amount.IsMeasured
 		}
-		return Harm{Note: note, Forecast: forecastHarm(r, first)}
+		return Harm{Note: note, Forecast: forecast(first)}
 	})
 }
 

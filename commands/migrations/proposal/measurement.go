@@ -80,9 +80,9 @@ func describeMeasuredHarms(harms harm.List) (described []Harm) {
 			forecast = "breaks queries"
 		case h.Kind == harm.LosesData:
 			note.Topic = DataLossTopic
-			note.Label = nameConsequence(h)
+			note.Label = findConsequence(h).label
 			note.Sentence = answer.Textf("It deletes %s.", describeAmount(h))
-			forecast = lossForecasts[h.Level]
+			forecast = findConsequence(h).forecast
 		case h.Subject.Measure != harm.DeletedRows:
 			continue
 		}
