@@ -10,7 +10,6 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/harm"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
-	"github.com/dbbot/dbbot/ops/migrations/review/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
 )
@@ -37,13 +36,7 @@ func ListMeasuredHarms(o rehearse.Observation, steps []lint.ParsedStep) (found h
 		needsRows := func(f compare.AccessFailure) bool { return f.NeedsRows }
 		found = ListProbedHarms(ops.Filter(o.Comparison.AccessFailures, needsRows))
 	}
-	measured := slices.Concat(listWaitHarms(o), listRowHarms(o.WrittenRows))
-	if slices.ContainsFunc(o.Steps, rehearse.Step.WasSkipped) { // the estimates also cover that file
-		for i := range measured {
-			measured[i].Subject.IsPartial = true
-		}
-	}
-	return append(found, measured...)
+	return slices.Concat(found, listWaitHarms(o), listRowHarms(o.WrittenRows))
 }
 
 func newFailureHarm(f *rehearse.Failure) harm.Harm {
@@ -107,7 +100,6 @@ func listRowHarms(written map[string]lint.WrittenRows) (found harm.List) {
 // addEstimate gives a harm of the linter the Subject and the Amount that a rehearsal on all rows can measure.
 func (r Result) addEstimate(h *harm.Harm) {
 	f := h.Finding
-	hasWork := f.Step >= 0 && f.Step < len(r.WorkByStep) && f.Statement >= 0 && f.Statement < len(r.WorkByStep[f.Step])
 	switch {
 	case h.Kind == harm.Fails:
 		h.Subject = harm.Subject{Measure: harm.Failure, Step: f.Step, Statement: f.Statement}
@@ -117,13 +109,8 @@ func (r Result) addEstimate(h *harm.Harm) {
 			h.Subject.Measure = harm.DeletedRows
 		}
 		h.Amount = harm.Amount{Rows: f.Rows.Count, IsMeasured: f.Rows.IsCounted}
-	case h.Kind == harm.Blocks && hasWork && f.Table != "" && f.Holder == nil:
-		work := r.WorkByStep[f.Step][f.Statement]
-		lock, _ := ops.Find(work.Locks, func(l locking.Lock) bool { return l.Relation == f.Table })
+	case h.Kind == harm.Blocks && f.Table != "" && f.Holder == nil:
 		h.Subject = harm.Subject{Measure: harm.Wait, Table: compare.TableKey(f.Table)}
-		h.Amount.Duration = work.UntilCommit.InServer
-		h.Amount.Access = lock.BlockedAccess()
-		h.Amount.IsMeasured = work.IsMeasured && !work.UntilCommit.IsEstimated
 	}
 }
 

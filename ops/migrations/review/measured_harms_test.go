@@ -39,7 +39,7 @@ func TestRehearsalOnRowsBecomesHarms(t *testing.T) {
 	}{
 		"failed":  {failed, []string{"fails 0/2;: critical 0 0s"}},
 		"stopped": {stopped, nil},
-		"partial": {partial, []string{": warning 0 1m0s"}},
+		"partial": {partial, []string{"wait public.orders: warning 0 1m0s"}},
 		"quick":   {observeOnRows(time.Millisecond, lint.WrittenRows{}), nil},
 		"deletes": {
 			observeOnRows(2*time.Second, lint.WrittenRows{Deleted: 120}),

@@ -24,15 +24,14 @@ type Subject struct {
 	Measure         Measure
 	Table           compare.TableKey // for rows, the root of a partition; empty for a Failure
 	Step, Statement int              // of a Failure
-	IsPartial       bool             // a file did not run, so this measurement replaces nothing
 }
 
-// String returns a key that a card can store, or "" if the subject neither replaces another nor can be replaced.
+// String returns a key that a card can store, or "" for the zero Subject.
 func (s Subject) String() string {
-	switch {
-	case s.Measure == "" || s.IsPartial:
+	switch s.Measure {
+	case "":
 		return ""
-	case s.Measure == Failure:
+	case Failure:
 		return fmt.Sprintf("fails %d/%d;", s.Step, s.Statement)
 	}
 	return string(s.Measure) + " " + string(s.Table)
@@ -41,7 +40,7 @@ func (s Subject) String() string {
 // Amount has the numbers of a Subject.
 type Amount struct {
 	Rows       int64         // 0 if an estimate has no number
-	Duration   time.Duration // of a Wait
-	Access     string        // that waits: "writes", or "reads and writes"; empty if an estimate is of locked rows
+	Duration   time.Duration // of a measured Wait
+	Access     string        // that waits: "writes", or "reads and writes"
 	IsMeasured bool
 }

@@ -29,8 +29,7 @@ func (m *missingObjects) queueGaps(batch *pgx.Batch, real *realDatabase, copied 
 
 	keys := append(ops.Map(lost, snapshot.Object.Key), m.defaults...)
 	if len(keys) > 0 {
-		batch.Queue(gapsSQL, keys, real.providerSchemas).
-			Query(connect.CollectInto(&m.gaps, pgx.RowToStructByPos[probe.Gap]))
+		queueStructs(batch, &m.gaps, gapsSQL, keys, real.providerSchemas)
 	}
 }
 
@@ -70,8 +69,7 @@ func (f *fileRunner) findAbsentData(ctx context.Context, step lint.ParsedStep, f
 	var functions []storedFunction
 	var batch pgx.Batch
 	batch.Queue(connect.CatalogSettingsSQL)
-	batch.Queue(functionsOfWriteSQL, failure.serverError.TableName).
-		Query(connect.CollectInto(&functions, pgx.RowToStructByPos[storedFunction]))
+	queueStructs(&batch, &functions, functionsOfWriteSQL, failure.serverError.TableName)
 	if err := f.conn.SendBatch(ctx, &batch).Close(); err != nil {
 		return err
 	}

@@ -50,18 +50,13 @@ func (r *rehearsal) readWorkload(ctx context.Context) compare.Workload {
 // hashApplication returns a checksum of what the comparison depends on besides the schema: the privileges, and the
 // statements that may use the relations or functions of the files.
 func (r *rehearsal) hashApplication() string {
-	names := lint.MentionedNames(r.steps)
-	for _, function := range probe.ListChangedFunctions(listStatements(r.steps)) {
-		names = append(names, schema.RelationName{Name: function})
-	}
-	for _, table := range r.workload.PreferredNames { // these include the tables of indexes
-		names = append(names, schema.RelationName{Name: table})
-	}
+	names := slices.Concat(lint.MentionedRelations(r.steps), probe.ListChangedFunctions(listStatements(r.steps)))
+	names = append(names, r.workload.PreferredNames...) // these include the tables of indexes
 
 	var ids []int64
 	for _, statement := range r.workload.Statements {
 		text := strings.ToLower(statement.Text)
-		if slices.ContainsFunc(names, func(n schema.RelationName) bool { return strings.Contains(text, strings.ToLower(n.Name)) }) {
+		if slices.ContainsFunc(names, func(name string) bool { return strings.Contains(text, strings.ToLower(name)) }) {
 			ids = append(ids, statement.ID)
 		}
 	}

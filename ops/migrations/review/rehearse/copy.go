@@ -102,7 +102,7 @@ func (s *scratchCopy) complete(ctx context.Context) (snapshot.Schema, error) {
 	queueStrings(&batch, &names, namesSQL)
 	queueStrings(&batch, &roles, "SELECT rolname::text FROM pg_roles")
 	if s.source != fromBranch {
-		queueCommands(&batch, s.job.real.rightsCommands, func(failures int) { s.missing.hasAllRights = failures == 0 })
+		queueCommands(&batch, s.job.real.rightsCommands, &s.missing.hasAllRights)
 	}
 	err := s.conn.SendBatch(ctx, &batch).Close()
 	if err != nil {
@@ -168,11 +168,9 @@ func (s *scratchCopy) switchToRealRoleIfPossible(ctx context.Context) {
 		return
 	}
 	realRoleOptions := withDatabase(s.job.options.realServerOptions(s.job.applicationName()), s.server.database)
-	realRoleConn, err := connect.Open(ctx, realRoleOptions)
-	if err != nil {
+	if connect.TryLogin(ctx, realRoleOptions) != nil {
 		return
 	}
-	connect.Close(realRoleConn)
 	s.login = realRoleOptions
 	s.usesOtherRole = false
 	s.actsAsOwner = s.job.real.isRoleOfOwner

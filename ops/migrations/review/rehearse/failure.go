@@ -7,6 +7,7 @@ import (
 	"github.com/jackc/pgerrcode"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
@@ -52,7 +53,7 @@ func (t *trial) collectConditions() failureConditions {
 		missing:            db.missing,
 		hasRealRights:      t.Copy.HadRealRights && !t.mayLackPower(),
 		isAtOwnMemoryLimit: db.isAtOwnMemoryLimit(t.Failure),
-		mayFireTrigger:     mayFireTrigger(t.steps, db.missing.tablesWithTriggers),
+		mayFireTrigger:     ops.ContainsAny(lint.MentionedRelations(t.steps), db.missing.tablesWithTriggers),
 		earlierFileRefused: slices.ContainsFunc(t.Steps[:t.Failure.Step], Step.WasSkipped),
 	}
 }
@@ -67,7 +68,8 @@ func (f *Failure) judgeCertainty(conditions failureConditions) {
 
 // findDoubt says why the real database might accept the statement, or returns nil.
 func (f *Failure) findDoubt(conditions failureConditions) *gap.Gap {
-	mayLackExtension := len(conditions.missing.listUsedExtensions()) > 0 && slices.Contains(extensionErrorCodes, f.Code)
+	missingExtensions := ops.Subtract(conditions.missing.extensions, conditions.missing.unusedExtensions)
+	mayLackExtension := len(missingExtensions) > 0 && slices.Contains(extensionErrorCodes, f.Code)
 	exceedsLimitWithoutRows := f.Code == pgerrcode.ProgramLimitExceeded && !conditions.hasRows
 	switch {
 	case !slices.Contains(schemaErrorCodes, f.Code) && !exceedsLimitWithoutRows:

@@ -14,10 +14,8 @@ import (
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
-	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrations/review/standin"
 	"github.com/dbbot/dbbot/ops/migrations/snapshot"
-	"github.com/dbbot/dbbot/ops/pg/connect"
 	"github.com/dbbot/dbbot/ops/pg/script"
 	"github.com/dbbot/dbbot/ops/pg/sqltree"
 )
@@ -55,25 +53,12 @@ func (m *missingObjects) findNames(
 	m.queueGaps(&batch, real, copied)
 	err := real.SendBatch(ctx, &batch).Close()
 
-	removeQuotes := func(name string) string { return strings.Trim(name, `"`) }
-	m.names = ops.Map(subtractNames(names, copiedNames), removeQuotes)
+	isCopied := ops.NewSet(copiedNames) // a large schema has too many for ops.Subtract
+	names = ops.Filter(names, func(name string) bool { return !isCopied[name] })
+	m.names = ops.Map(names, func(name string) string { return strings.Trim(name, `"`) })
 	m.names = append(m.names, standin.ListOmittedObjects()...)
-	m.roles = subtractNames(roles, copiedRoles)
+	m.roles = ops.Subtract(roles, copiedRoles)
 	return err
-}
-
-func subtractNames(names, others []string) []string {
-	slices.Sort(others)
-	return slices.DeleteFunc(names, func(name string) bool { _, found := slices.BinarySearch(others, name); return found })
-}
-
-func queueStrings(batch *pgx.Batch, values *[]string, sql string, args ...any) {
-	batch.Queue(sql, args...).Query(connect.CollectInto(values, pgx.RowTo[string]))
-}
-
-func readStrings(ctx context.Context, conn *pgx.Conn, sql string, args ...any) ([]string, error) {
-	rows, _ := conn.Query(ctx, sql, args...) // CollectRows has the error
-	return pgx.CollectRows(rows, pgx.RowTo[string])
 }
 
 // undefinedErrorCodes mean that an object does not exist.
@@ -207,13 +192,6 @@ func (f *Failure) mentions(name string) bool {
 
 // tablesWithTriggersSQL lists the names of the tables that have triggers of the application.
 const tablesWithTriggersSQL = `SELECT relname::text FROM pg_class WHERE oid IN (SELECT tgrelid FROM pg_trigger WHERE NOT tgisinternal)`
-
-// mayFireTrigger reports whether the files name one of these tables.
-func mayFireTrigger(steps []lint.ParsedStep, tablesWithTriggers []string) bool {
-	return slices.ContainsFunc(lint.MentionedNames(steps), func(n schema.RelationName) bool {
-		return slices.Contains(tablesWithTriggers, n.Name)
-	})
-}
 
 // findUsedEmptyTables returns nil unless the files succeeded with tables whose rows were not copied.
 func findUsedEmptyTables(emptyTables, usedRelations []string) *gap.Gap {

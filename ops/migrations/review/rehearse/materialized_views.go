@@ -2,7 +2,6 @@ package rehearse
 
 import (
 	"context"
-	"slices"
 
 	"github.com/jackc/pgx/v5"
 
@@ -53,7 +52,7 @@ func (s *scratchCopy) fillNeededViews(ctx context.Context) error {
 			return err
 		}
 	}
-	names = subtractNames(names, slices.Clone(s.job.unreadViews))
+	names = ops.Subtract(names, s.job.unreadViews)
 	if len(names) == 0 {
 		return nil
 	}

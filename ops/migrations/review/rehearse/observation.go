@@ -173,12 +173,11 @@ type record struct {
 
 // clone returns a copy in which the failure and the usage of the live statements can change.
 func (r record) clone() record {
-	c := r
 	if r.Failure != nil {
-		c.Failure = new(*r.Failure)
+		r.Failure = new(*r.Failure)
 	}
 	if r.Comparison != nil {
-		c.Comparison = new(*r.Comparison)
+		r.Comparison = new(*r.Comparison)
 	}
-	return c
+	return r
 }

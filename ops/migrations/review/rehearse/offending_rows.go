@@ -35,17 +35,14 @@ type OffendingRows struct {
 	IsRepairInFile bool
 }
 
-// offenderSearch finds offending rows in the copy in which a statement has failed.
-type offenderSearch struct{ db *scratchCopy }
-
 // findOffendingRows returns nil if the statement failed for another reason than some rows. The linter knows a query for most kinds of conflict.
 // For the others, PostgreSQL runs the statement on parts of the table.
-func (o offenderSearch) findOffendingRows(ctx context.Context, steps []lint.ParsedStep, f Failure) *OffendingRows {
+func (s *scratchCopy) findOffendingRows(ctx context.Context, steps []lint.ParsedStep, f Failure) *OffendingRows {
 	step := steps[f.Step]
 	if f.Statement < 0 || f.Statement >= len(step.Script.Statements) || !canBeCausedByRows(f.Code) {
 		return nil
 	}
-	if err := o.repeatRolledBackStatements(ctx, step.Script, f.Statement); err != nil {
+	if err := s.repeatRolledBackStatements(ctx, step.Script, f.Statement); err != nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, offendingRowsTimeout)
@@ -53,36 +50,36 @@ func (o offenderSearch) findOffendingRows(ctx context.Context, steps []lint.Pars
 	failed, earlier := step, step
 	failed.Script.Statements, failed.Step.AppliedStatements = step.Script.Statements[f.Statement:f.Statement+1], 0
 	earlier.Script.Statements = step.Script.Statements[:f.Statement]
-	found := o.queryOffendingRows(ctx, failed, f)
-	if probed := o.probeOffendingRows(ctx, failed.Script.Statements[0].Node); probed.Count > found.Count {
+	found := s.queryOffendingRows(ctx, failed, f)
+	if probed := s.probeOffendingRows(ctx, failed.Script.Statements[0].Node); probed.Count > found.Count {
 		found = probed
 	}
 	if found.Count == 0 {
 		return nil
 	}
 	_, name := schema.SplitKey(found.Table)
-	usedEarlier := lint.MentionedNames(append(slices.Clone(steps[:f.Step]), earlier))
-	found.IsRepairInFile = slices.ContainsFunc(usedEarlier, func(n schema.RelationName) bool { return n.Name == name })
+	usedEarlier := lint.MentionedRelations(append(slices.Clone(steps[:f.Step]), earlier))
+	found.IsRepairInFile = slices.Contains(usedEarlier, name)
 	found.Table = ops.PrintableName(strings.TrimPrefix(found.Table, "public."))
 	return &found
 }
 
 // canBeCausedByRows reports whether an SQLSTATE is a data exception, a violated constraint, or an exception of a function.
 func canBeCausedByRows(code string) bool {
-	return slices.ContainsFunc([]string{"22", "23", "P0"}, func(class string) bool { return strings.HasPrefix(code, class) })
+	return strings.HasPrefix(code, "22") || strings.HasPrefix(code, "23") || strings.HasPrefix(code, "P0")
 }
 
 // repeatRolledBackStatements gives the copy the state that the failed statement has seen.
-func (o offenderSearch) repeatRolledBackStatements(ctx context.Context, file script.Script, failedStatement int) error {
-	if o.db.conn.PgConn().TxStatus() == 'I' {
+func (s *scratchCopy) repeatRolledBackStatements(ctx context.Context, file script.Script, failedStatement int) error {
+	if s.conn.PgConn().TxStatus() == 'I' {
 		return nil
 	}
 	first := 0
 	for file.Mode != script.InTransaction && file.AtomicGroupEnd(first) <= failedStatement {
 		first = file.AtomicGroupEnd(first)
 	}
-	texts := ops.Map(file.Statements[first:failedStatement], func(statement script.Statement) string { return statement.Text })
-	runner := fileRunner{lockTracer: &lockTracer{conn: o.db.conn}}
+	texts := ops.Map(file.Statements[first:failedStatement], func(s script.Statement) string { return s.Text })
+	runner := fileRunner{lockTracer: &lockTracer{conn: s.conn}}
 	for _, sql := range slices.Concat([]string{"ROLLBACK", "BEGIN"}, texts) {
 		if err := runner.exec(ctx, sql); err != nil {
 			return err
@@ -92,8 +89,8 @@ func (o offenderSearch) repeatRolledBackStatements(ctx context.Context, file scr
 }
 
 // queryOffendingRows runs the linter's queries for a step with one statement. The result is empty if none of them finds a row.
-func (o offenderSearch) queryOffendingRows(ctx context.Context, step lint.ParsedStep, f Failure) OffendingRows {
-	c, err := apply.Open(ctx, o.db.job.options.readerOptions(o.db.login.URL, "rehearsal_url"))
+func (s *scratchCopy) queryOffendingRows(ctx context.Context, step lint.ParsedStep, f Failure) OffendingRows {
+	c, err := apply.Open(ctx, s.job.options.readerOptions(s.login.URL, "rehearsal_url"))
 	if err != nil {
 		return OffendingRows{}
 	}
@@ -107,7 +104,7 @@ func (o offenderSearch) queryOffendingRows(ctx context.Context, step lint.Parsed
 		if requirement.Code != f.Code || isOtherColumn {
 			continue
 		}
-		table, err := o.readKeyedTable(ctx, sqltree.TableSQL(schema.SplitKey(requirement.Table)))
+		table, err := s.readKeyedTable(ctx, sqltree.TableSQL(schema.SplitKey(requirement.Table)))
 		if err != nil {
 			continue
 		}
@@ -116,7 +113,7 @@ func (o offenderSearch) queryOffendingRows(ctx context.Context, step lint.Parsed
 		if values, rest, isGrouped := strings.Cut(strings.TrimPrefix(query, "SELECT "), ", count(*) FROM "); isGrouped {
 			query = fmt.Sprintf("SELECT * FROM %s WHERE (%s) IN (SELECT %[2]s FROM %s)", table.sql, values, rest)
 		}
-		rows, err := o.readOffendingRows(ctx, table, query)
+		rows, err := s.readOffendingRows(ctx, table, query)
 		if err == nil && rows.Count > 0 {
 			_, condition, _ := strings.Cut(query, " WHERE ")
 			rows.RepairSQL = rows.buildRepairSQL(table, condition, requirement, facts.Tables[requirement.Table])
@@ -142,22 +139,22 @@ const keyedTableSQL = `SELECT n.nspname || '.' || c.relname, c.oid::regclass::te
 		WHERE i.indrelid = c.oid AND i.indisprimary AND k.place <= i.indnkeyatts AND a.attrelid = c.oid AND a.attnum = k.number) k
 	WHERE c.oid = $1::text::regclass`
 
-func (o offenderSearch) readKeyedTable(ctx context.Context, nameSQL string) (t keyedTable, err error) {
-	err = o.db.conn.QueryRow(ctx, keyedTableSQL, nameSQL).Scan(&t.key, &t.sql, &t.keyColumns, &t.areKeysOpaque)
+func (s *scratchCopy) readKeyedTable(ctx context.Context, nameSQL string) (t keyedTable, err error) {
+	err = s.conn.QueryRow(ctx, keyedTableSQL, nameSQL).Scan(&t.key, &t.sql, &t.keyColumns, &t.areKeysOpaque)
 	return t, err
 }
 
 // readOffendingRows counts the rows of a query, and reads their first keys.
-func (o offenderSearch) readOffendingRows(ctx context.Context, table keyedTable, query string) (OffendingRows, error) {
+func (s *scratchCopy) readOffendingRows(ctx context.Context, table keyedTable, query string) (OffendingRows, error) {
 	rows := OffendingRows{Table: table.key, AreKeysOpaque: table.areKeysOpaque}
-	err := o.db.conn.QueryRow(ctx, "SELECT count(*) FROM ("+query+") r").Scan(&rows.Count)
+	err := s.conn.QueryRow(ctx, "SELECT count(*) FROM ("+query+") r").Scan(&rows.Count)
 	if err != nil || len(table.keyColumns) == 0 {
 		return rows, err
 	}
 	keysSQL := fmt.Sprintf("SELECT array_agg(k) FROM (SELECT concat_ws(', ', %s) AS k FROM (%s) r ORDER BY %[1]s LIMIT %[3]d) k",
 		strings.Join(table.keyColumns, ", "), query, maxOffendingKeys)
-	_ = o.db.conn.QueryRow(ctx, keysSQL).Scan(&rows.Keys) // some queries of the linter lack the keys
-	if len(table.keyColumns) > 1 {                        // a list must show where each key ends
+	_ = s.conn.QueryRow(ctx, keysSQL).Scan(&rows.Keys) // some queries of the linter lack the keys
+	if len(table.keyColumns) > 1 {                     // a list must show where each key ends
 		rows.Keys = ops.Map(rows.Keys, func(key string) string { return "(" + key + ")" })
 	}
 	return rows, nil

@@ -59,16 +59,12 @@ func findOrphanedDatabases(ctx context.Context, c *pgx.Conn) (orphaned []Orphane
 
 func queueOrphanedDatabases(batch *pgx.Batch, orphaned *[]OrphanedDatabase) {
 	sql := scratchdb.BuildOrphanedSQL("starts_with(datname::text, '" + scratchPrefix + "')")
-	batch.Queue(sql).Query(func(rows pgx.Rows) error {
-		databases, err := pgx.CollectRows(rows, pgx.RowToStructByPos[OrphanedDatabase])
-		for _, database := range databases {
-			if database.Comment == "" || strings.HasPrefix(database.Comment, "dbbot rehearsal") {
-				database.Name = ops.PrintableName(database.Name)
-				database.Comment = ops.RedactedExcerpt(database.Comment)
-				*orphaned = append(*orphaned, database)
-			}
+	queueVisit(batch, sql, func(database OrphanedDatabase) {
+		if database.Comment == "" || strings.HasPrefix(database.Comment, "dbbot rehearsal") {
+			database.Name = ops.PrintableName(database.Name)
+			database.Comment = ops.RedactedExcerpt(database.Comment)
+			*orphaned = append(*orphaned, database)
 		}
-		return err
 	})
 }
 

@@ -89,7 +89,7 @@ func (f *fileRunner) mayChangeShared(ctx context.Context, code string) (bool, er
 	var canCreateRoles bool
 	var batch pgx.Batch
 	batch.Queue(connect.CatalogSettingsSQL)
-	batch.Queue(storedFunctionsSQL).Query(connect.CollectInto(&functions, pgx.RowToStructByPos[storedFunction]))
+	queueStructs(&batch, &functions, storedFunctionsSQL)
 	batch.Queue(canCreateRolesSQL).QueryRow(connect.ScanInto(&canCreateRoles))
 	if err := f.conn.SendBatch(ctx, &batch).Close(); err != nil {
 		return false, errors.Join(errLocksUnread, err)

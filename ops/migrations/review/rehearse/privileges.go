@@ -33,9 +33,8 @@ type realRole struct {
 func (r *rehearsal) createMissingRoles(ctx context.Context, conn *pgx.Conn) error {
 	var roles []realRole
 	var batch pgx.Batch
-	batch.Queue(rolesSQL, joinFiles(r.steps)).Query(connect.CollectInto(&roles, pgx.RowToStructByPos[realRole]))
-	err := r.real.SendBatch(ctx, &batch).Close()
-	if err != nil {
+	queueStructs(&batch, &roles, rolesSQL, joinFiles(r.steps))
+	if err := r.real.SendBatch(ctx, &batch).Close(); err != nil {
 		return err
 	}
 
@@ -44,13 +43,13 @@ func (r *rehearsal) createMissingRoles(ctx context.Context, conn *pgx.Conn) erro
 		name := connect.QuoteIdent(role.Name)
 		commands = append(commands, "CREATE ROLE "+name+" NOLOGIN; COMMENT ON ROLE "+name+" IS "+ops.QuoteLiteral(roleComment))
 	}
-	if _, err := tryCommands(ctx, conn, commands); err != nil {
+	if err := tryCommands(ctx, conn, commands); err != nil {
 		return err
 	}
 
-	commands, err = readStrings(ctx, conn, membershipCommandsSQL, roleComment, marshalRoles(roles))
+	commands, err := readStrings(ctx, conn, membershipCommandsSQL, roleComment, marshalRoles(roles))
 	if err == nil {
-		_, err = tryCommands(ctx, conn, commands)
+		err = tryCommands(ctx, conn, commands)
 	}
 	return err
 }
@@ -77,15 +76,14 @@ func joinFiles(steps []lint.ParsedStep) string {
 }
 
 // tryCommands runs the commands in one round trip, and continues after those that fail.
-func tryCommands(ctx context.Context, conn *pgx.Conn, commands []string) (failureCount int, err error) {
+func tryCommands(ctx context.Context, conn *pgx.Conn, commands []string) error {
 	var batch pgx.Batch
-	queueCommands(&batch, commands, func(count int) { failureCount = count })
-	err = conn.SendBatch(ctx, &batch).Close()
-	return failureCount, err
+	queueCommands(&batch, commands, new(bool))
+	return conn.SendBatch(ctx, &batch).Close()
 }
 
 // queueCommands is tryCommands for a batch.
-func queueCommands(batch *pgx.Batch, commands []string, record func(failureCount int)) {
+func queueCommands(batch *pgx.Batch, commands []string, haveAllPassed *bool) {
 	batch.Queue("SELECT pg_catalog.set_config('dbbot.commands', $1::text[]::text, false)", append([]string{}, commands...))
 	batch.Queue(`DO $$ DECLARE command text; failed int := 0; BEGIN
 		FOREACH command IN ARRAY pg_catalog.current_setting('dbbot.commands')::text[] LOOP
@@ -93,12 +91,5 @@ func queueCommands(batch *pgx.Batch, commands []string, record func(failureCount
 		END LOOP;
 		PERFORM pg_catalog.set_config('dbbot.failed', failed::text, false);
 	END $$`)
-	batch.Queue("SELECT pg_catalog.current_setting('dbbot.failed')::int").QueryRow(func(row pgx.Row) error {
-		var failureCount int
-		if err := row.Scan(&failureCount); err != nil {
-			return err
-		}
-		record(failureCount)
-		return nil
-	})
+	batch.Queue("SELECT pg_catalog.current_setting('dbbot.failed')::int = 0").QueryRow(connect.ScanInto(haveAllPassed))
 }

@@ -188,7 +188,8 @@ func (r *replayRun) runFile(ctx context.Context, runner *fileRunner, step lint.P
 	step.Script.Statements = slices.Clone(step.Script.Statements)
 	for i, s := range step.Script.Statements {
 		if r.cannotRun(s) {
-			r.recordOmission(s)
+			r.omittedSQL += s.Text
+			r.lacksExtension = r.lacksExtension || s.Node.GetCreateExtensionStmt() != nil
 			step.Script.Statements[i] = replaceWithNoOperation(s)
 		}
 	}

@@ -85,11 +85,6 @@ func (r *replayRun) needsSuperuser(extension string) bool {
 	return !standin.Exists(extension) && !slices.Contains(r.creatableExtensions, extension)
 }
 
-func (r *replayRun) recordOmission(s script.Statement) {
-	r.omittedSQL += s.Text
-	r.lacksExtension = r.lacksExtension || s.Node.GetCreateExtensionStmt() != nil
-}
-
 // replaceWithNoOperation keeps the place of a statement in its file and its transaction.
 func replaceWithNoOperation(s script.Statement) script.Statement {
 	replacement := script.Parse([]byte("RESET application_name")).Statements[0]

@@ -151,7 +151,8 @@ func (r *reverseProof) selectTables(ctx context.Context, samples reverse.Samples
 	for _, t := range ops.Filter(r.tables.omitted, func(t liveTable) bool { return t.IsReadable && !t.IsView }) {
 		const firstRowsSQL = "ctid = ANY (ARRAY(SELECT ctid FROM ONLY %s LIMIT %d))"
 		conditions := append(samples[t.NameSQL], fmt.Sprintf(firstRowsSQL, t.NameSQL, reverse.SampleRows))
-		r.tables.addSample(t, strings.Join(conditions, " OR "))
+		t.sampleSQL = strings.Join(conditions, " OR ")
+		r.tables.copied = append(r.tables.copied, t)
 	}
 	return nil
 }

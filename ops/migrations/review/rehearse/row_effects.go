@@ -190,7 +190,7 @@ func (ct *comparedTable) queueTotals(batch *pgx.Batch) {
 	}
 
 	query := "SELECT " + strings.Join(totals, ", ") + " FROM " + ct.FromSQL
-	batch.Queue(query).QueryRow(func(row pgx.Row) error { return row.Scan(targets...) })
+	batch.Queue(query).QueryRow(connect.ScanInto(targets...))
 }
 
 // buildTotalsSQL returns an aggregate for columnTotals. Its checksum also changes if two rows exchange their documents.

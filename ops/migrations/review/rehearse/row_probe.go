@@ -85,13 +85,13 @@ func findSourceTable(n *pg.Node) (table *pg.RangeVar, where **pg.Node) {
 }
 
 // probeOffendingRows returns the rows of the first probe that fails. The result is empty if there is none, or if the table has no primary key.
-func (o offenderSearch) probeOffendingRows(ctx context.Context, failed *pg.Node) OffendingRows {
+func (s *scratchCopy) probeOffendingRows(ctx context.Context, failed *pg.Node) OffendingRows {
 	for _, probe := range newRowProbes(failed) {
-		table, err := o.readKeyedTable(ctx, sqltree.TableSQL(probe.table.GetSchemaname(), probe.table.GetRelname()))
+		table, err := s.readKeyedTable(ctx, sqltree.TableSQL(probe.table.GetSchemaname(), probe.table.GetRelname()))
 		if err != nil || len(table.keyColumns) == 0 {
 			continue
 		}
-		rows, err := o.runProbe(ctx, probe, table)
+		rows, err := s.runProbe(ctx, probe, table)
 		if err == nil && rows.Count > 0 {
 			rows.RepairSQL = rows.buildRepairSQL(table, "", rowcheck.Requirement{Columns: probe.columns}, schema.Table{})
 			return rows
@@ -101,8 +101,8 @@ func (o offenderSearch) probeOffendingRows(ctx context.Context, failed *pg.Node)
 }
 
 // runProbe numbers the keys of the table, and tries all rows in this order. It undoes everything at the end.
-func (o offenderSearch) runProbe(ctx context.Context, probe rowProbe, table keyedTable) (OffendingRows, error) {
-	tx, err := o.db.conn.Begin(ctx)
+func (s *scratchCopy) runProbe(ctx context.Context, probe rowProbe, table keyedTable) (OffendingRows, error) {
+	tx, err := s.conn.Begin(ctx)
 	if err != nil {
 		return OffendingRows{}, err
 	}
@@ -127,7 +127,7 @@ func (o offenderSearch) runProbe(ctx context.Context, probe rowProbe, table keye
 	if err != nil || len(search.offenders) == 0 {
 		return OffendingRows{}, err
 	}
-	rows, err := o.readOffendingRows(
+	rows, err := s.readOffendingRows(
 		ctx, table, "SELECT * FROM pg_temp.dbbot_keys WHERE dbbot_number IN ("+strings.Join(search.offenders, ", ")+")",
 	)
 	rows.MayBeMore = search.hasStopped

@@ -174,12 +174,8 @@ func (m *missingObjects) addObject(description string) {
 	m.others = append(m.others, description)
 }
 
-func (m *missingObjects) listUsedExtensions() []string {
-	return ops.Filter(m.extensions, func(name string) bool { return !slices.Contains(m.unusedExtensions, name) })
-}
-
 func (m *missingObjects) describe() (descriptions []string) {
-	for _, name := range m.listUsedExtensions() {
+	for _, name := range ops.Subtract(m.extensions, m.unusedExtensions) {
 		descriptions = append(descriptions, "the extension "+ops.PrintableName(name))
 	}
 	for _, role := range m.roles[:min(len(m.roles), maxNamedMissing)] {
@@ -280,8 +276,7 @@ func dropExternalObjects(ctx context.Context, c *pgx.Conn, missing *missingObjec
 	var objects []externalObject
 	var batch pgx.Batch
 	batch.Queue("SELECT pg_catalog.set_config('jit', 'off', true)")
-	batch.Queue(externalObjectsSQL, externalExtensions, externalBodyPattern, externalPrintedPattern).
-		Query(connect.CollectInto(&objects, pgx.RowToStructByPos[externalObject]))
+	queueStructs(&batch, &objects, externalObjectsSQL, externalExtensions, externalBodyPattern, externalPrintedPattern)
 	if err := c.SendBatch(ctx, &batch).Close(); err != nil {
 		return err
 	}

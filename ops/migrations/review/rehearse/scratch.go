@@ -30,12 +30,6 @@ const (
 
 func newID() string { return strings.ToLower(rand.Text()[:12]) }
 
-// databaseComment explains the database to people who find it.
-func databaseComment(o Options, now time.Time) string {
-	return fmt.Sprintf("dbbot rehearsal of migrations of %s, begun %s. It may be dropped when nobody is connected to it.",
-		ops.PrintableName(o.Alias), now.UTC().Format("2006-01-02 15:04 UTC"))
-}
-
 // create makes the database as a copy of the template, or, without one, empty with the encoding and locale of the real
 // one. It returns the locale that the server lacks, or "". The caller has locked the name.
 func (s *scratchServer) create(ctx context.Context, o Options, locale scratchdb.Locale) (missing string, err error) {
@@ -49,7 +43,9 @@ func (s *scratchServer) create(ctx context.Context, o Options, locale scratchdb.
 		return "", err
 	}
 
-	comment := "COMMENT ON DATABASE " + name + " IS " + ops.QuoteLiteral(databaseComment(o, time.Now()))
+	const format = "dbbot rehearsal of migrations of %s, begun %s. It may be dropped when nobody is connected to it."
+	purpose := fmt.Sprintf(format, ops.PrintableName(o.Alias), time.Now().UTC().Format("2006-01-02 15:04 UTC"))
+	comment := "COMMENT ON DATABASE " + name + " IS " + ops.QuoteLiteral(purpose)
 	sql := comment + "; REVOKE ALL ON DATABASE " + name + " FROM PUBLIC"
 	_, err = s.adminConn.Exec(ctx, sql, pgx.QueryExecModeSimpleProtocol)
 	return missing, err

@@ -2,10 +2,9 @@ package rehearse
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/binary"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
@@ -85,8 +84,7 @@ func readRealDatabase(ctx context.Context, live *apply.Conn) (*realDatabase, err
 		&r.timeZone, &r.locale.Encoding, &r.locale.Collation, &r.locale.Ctype, &r.locale.Provider, &r.locale.Locale))
 	r.schema = snapshot.QueueRead(&batch)
 	queueStrings(&batch, &r.providerSchemas, "SELECT nspname::text FROM pg_namespace WHERE oid NOT IN ("+ownership.SchemasSQL+")")
-	batch.Queue(standin.ExtensionsSQL, standin.ListNames()).
-		Query(connect.CollectInto(&r.replacedExtensions, pgx.RowToStructByPos[standin.Extension]))
+	queueStructs(&batch, &r.replacedExtensions, standin.ExtensionsSQL, standin.ListNames())
 	queueStrings(&batch, &r.rightsCommands, rightsSQL, r.role)
 	return r, ensureMessage(r.SendBatch(ctx, &batch).Close(), "The schema of the database could not be read.", "")
 }
@@ -204,22 +202,16 @@ func (s *scratchServer) checkCanRehearseSafely(o Options, r *realDatabase, info 
 // the real database and looks for it through the other session. The system identifier is not enough, because a branch
 // or clone has the same one.
 func (r *realDatabase) isSameServer(ctx context.Context, other *pgx.Conn) (bool, error) {
-	var random [8]byte
-	rand.Read(random[:])                                              // never fails (crypto/rand, Go 1.24)
-	key := int64(binary.LittleEndian.Uint64(random[:]) & (1<<63 - 1)) // not negative
-	if err := connect.ExecScript(ctx, r.Conn, "BEGIN", fmt.Sprintf("SELECT pg_catalog.pg_advisory_xact_lock(%d::pg_catalog.int8)", key)); err != nil {
+	key := rand.Int64() // not negative
+	lockSQL := fmt.Sprintf("SELECT pg_catalog.pg_advisory_xact_lock(%d::pg_catalog.int8)", key)
+	if err := connect.ExecScript(ctx, r.Conn, "BEGIN", lockSQL); err != nil {
 		return false, err
 	}
-	isSame, err := isLockHeld(ctx, other, key)
-	return isSame, errors.Join(err, connect.ExecScript(ctx, r.Conn, "COMMIT"))
-}
 
-// isLockHeld reports whether any session of the server holds an advisory lock with this key, in any database.
-func isLockHeld(ctx context.Context, c *pgx.Conn, key int64) (bool, error) {
-	var isHeld bool
-	err := c.QueryRow(ctx, `SELECT EXISTS (SELECT FROM pg_locks WHERE locktype = 'advisory' AND granted AND objsubid = 1
-		AND (classid::bigint << 32) | objid::bigint = $1)`, key).Scan(&isHeld)
-	return isHeld, err
+	var isSame bool
+	err := other.QueryRow(ctx, `SELECT EXISTS (SELECT FROM pg_locks WHERE locktype = 'advisory' AND granted
+		AND objsubid = 1 AND (classid::bigint << 32) | objid::bigint = $1)`, key).Scan(&isSame)
+	return isSame, errors.Join(err, connect.ExecScript(ctx, r.Conn, "COMMIT"))
 }
 
 // reconnectToOtherDatabaseOrSkipCopy connects adminConn to another database, because nobody may be connected to a database that is copied.

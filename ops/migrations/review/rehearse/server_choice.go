@@ -124,10 +124,8 @@ func (r *rehearsal) readNeededObjects(ctx context.Context, need *scratchserver.N
 
 	var batch pgx.Batch
 	batch.Queue("SELECT set_config('jit', 'off', true)")
-	batch.Queue(neededRolesSQL, r.real.role).
-		Query(connect.CollectInto(&need.Roles, pgx.RowToStructByPos[scratchserver.Role]))
-	batch.Queue(extensionsSQL, words, r.real.schemaNames).
-		Query(connect.CollectInto(&need.Extensions, pgx.RowToStructByPos[scratchserver.Extension]))
+	queueStructs(&batch, &need.Roles, neededRolesSQL, r.real.role)
+	queueStructs(&batch, &need.Extensions, extensionsSQL, words, r.real.schemaNames)
 	queueStrings(&batch, &need.OtherLocales, neededLocalesSQL, words)
 	batch.Queue(copiedSettingsSQL).Query(func(rows pgx.Rows) (err error) {
 		need.Settings, err = connect.CollectMap[string, string](rows)

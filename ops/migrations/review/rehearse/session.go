@@ -102,3 +102,28 @@ func openScratchSession(ctx context.Context, options connect.Options) (*pgx.Conn
 	}
 	return c, err
 }
+
+func queueStrings(batch *pgx.Batch, values *[]string, sql string, args ...any) {
+	batch.Queue(sql, args...).Query(connect.CollectInto(values, pgx.RowTo[string]))
+}
+
+// queueStructs reads the columns of each row into the exported fields of a T, in their order.
+func queueStructs[T any](batch *pgx.Batch, values *[]T, sql string, args ...any) {
+	batch.Queue(sql, args...).Query(connect.CollectInto(values, pgx.RowToStructByPos[T]))
+}
+
+// queueVisit is like queueStructs, but calls visit with each row.
+func queueVisit[T any](batch *pgx.Batch, sql string, visit func(T)) {
+	batch.Queue(sql).Query(func(rows pgx.Rows) error {
+		values, err := pgx.CollectRows(rows, pgx.RowToStructByPos[T])
+		for _, value := range values {
+			visit(value)
+		}
+		return err
+	})
+}
+
+func readStrings(ctx context.Context, conn *pgx.Conn, sql string, args ...any) ([]string, error) {
+	rows, _ := conn.Query(ctx, sql, args...) // CollectRows has the error
+	return pgx.CollectRows(rows, pgx.RowTo[string])
+}

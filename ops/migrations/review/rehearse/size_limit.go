@@ -143,10 +143,8 @@ func (s *scratchCopy) limitTempFilesSQL() string {
 // stop the real run too. PostgreSQL's message has the number of kB.
 func checkTempFileLimit(statementErr error, maxTempBytes int64, place Place) error {
 	refusal, isRefusal := errors.AsType[*pgconn.PgError](statementErr)
-	if !isRefusal || refusal.Code != pgerrcode.ConfigurationLimitExceeded {
-		return nil
-	}
-	if !strings.Contains(refusal.Message, fmt.Sprint(maxTempBytes>>10)) {
+	isAtLimit := isRefusal && refusal.Code == pgerrcode.ConfigurationLimitExceeded
+	if !isAtLimit || !strings.Contains(refusal.Message, fmt.Sprint(maxTempBytes>>10)) {
 		return nil
 	}
 	return newLimitGap(gap.TempFiles, maxTempBytes, place)

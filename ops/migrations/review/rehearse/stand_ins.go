@@ -59,8 +59,7 @@ func (s *scratchCopy) addStandIns(ctx context.Context, steps []lint.ParsedStep) 
 		return nil
 	}
 
-	_, err := tryCommands(ctx, s.conn, commands)
-	return err
+	return tryCommands(ctx, s.conn, commands)
 }
 
 // queueSchema reads the schema of the scratch database, in which each stand-in appears as its extension. It leaves the
@@ -68,13 +67,7 @@ func (s *scratchCopy) addStandIns(ctx context.Context, steps []lint.ParsedStep) 
 func (s *scratchCopy) queueSchema(batch *pgx.Batch) snapshot.Schema {
 	batch.Queue(clearSearchPathSQL)
 	objects := snapshot.QueueRead(batch)
-	batch.Queue(standin.MembersSQL).Query(func(rows pgx.Rows) error {
-		members, err := pgx.CollectRows(rows, pgx.RowToStructByPos[standin.Member])
-		for _, member := range members {
-			s.replaceMember(objects, member)
-		}
-		return err
-	})
+	queueVisit(batch, standin.MembersSQL, func(member standin.Member) { s.replaceMember(objects, member) })
 	return objects
 }
 
@@ -93,7 +86,7 @@ func (s *scratchCopy) replaceMember(objects snapshot.Schema, member standin.Memb
 	s.standInMembers = append(s.standInMembers, member.Name)
 	standIns := ops.SortedUnique(slices.Concat(s.gaps.ListObjects(gap.StandIns), []string{member.Extension}))
 	s.gaps.SetDetail(gap.StandIns, standIns...)
-	s.missing.extensions = subtractNames(s.missing.extensions, standIns)
+	s.missing.extensions = ops.Subtract(s.missing.extensions, standIns)
 }
 
 // removeStandIns removes what a report says about the objects of stand-ins, except that jobs or secrets are dropped.

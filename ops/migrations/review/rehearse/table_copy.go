@@ -42,6 +42,8 @@ type liveTable struct {
 	IsNeeded            bool  // otherwise a needed table only refers to it
 	IsView              bool  // a materialized one
 	IsReadable          bool  // with all its rows
+
+	sampleSQL string // the condition for its rows; empty if it gets all
 }
 
 // selectedTables says which tables get their rows in a scratch database.
@@ -51,20 +53,19 @@ type selectedTables struct {
 	omitted []liveTable // although they are needed
 	bytes   int64       // of the copied tables
 
-	lacksRows bool              // of a needed table, or of one to which such a table refers
-	samples   map[string]string // conditions for the tables that get only some rows, by their keys
+	lacksRows bool // of a needed table, or of one to which such a table refers
 }
 
 // selectSmallTables selects whole tables, because a sample can miss the one bad row.
 func (r *rehearsal) selectSmallTables(ctx context.Context, keys []string) (*selectedTables, error) {
 	var tables []liveTable
 	var batch pgx.Batch
-	batch.Queue(smallTablesSQL, keys, r.real.schemaNames).Query(connect.CollectInto(&tables, pgx.RowToStructByPos[liveTable]))
+	queueStructs(&batch, &tables, smallTablesSQL, keys, r.real.schemaNames)
 	if err := r.real.SendBatch(ctx, &batch).Close(); err != nil {
 		return nil, err
 	}
 
-	s := &selectedTables{samples: map[string]string{}}
+	s := &selectedTables{}
 	isUndo := slices.ContainsFunc(tables, func(t liveTable) bool { return isUndoTable(t.Key) })
 	for _, t := range tables {
 		t.IsNeeded = t.IsNeeded || isUndo
@@ -92,11 +93,6 @@ func (r *rehearsal) selectSmallTables(ctx context.Context, keys []string) (*sele
 
 func isUndoTable(key string) bool {
 	return strings.HasPrefix(key, ownership.RecordSchema+"."+ownership.UndoTablePrefix)
-}
-
-func (s *selectedTables) addSample(t liveTable, conditionSQL string) {
-	s.copied = append(s.copied, t)
-	s.samples[t.Key] = conditionSQL
 }
 
 // readRowVersions returns a text that changes with every write to a copied table.
@@ -218,8 +214,7 @@ func (s schemaSite) copyRows(ctx context.Context, target *pgx.Conn) error {
 	if err := s.job.real.QueryRow(ctx, query).Scan(&commands); err != nil {
 		return err
 	}
-	_, err := tryCommands(ctx, target, commands) // the copy may lack the sequences of an extension
-	return err
+	return tryCommands(ctx, target, commands) // the copy may lack the sequences of an extension
 }
 
 func (s schemaSite) streamTables(ctx context.Context, target *pgx.Conn) error {
@@ -247,9 +242,9 @@ func (s schemaSite) streamTables(ctx context.Context, target *pgx.Conn) error {
 	for _, t := range tables {
 		copySQL := "COPY " + t.NameSQL + " " + t.ColumnsSQL
 		writes = append(writes, copySQL+" FROM stdin")
-		if conditionSQL, isSampled := s.smallTables.samples[t.Key]; isSampled {
+		if t.sampleSQL != "" {
 			columns := strings.TrimSuffix(strings.TrimPrefix(t.ColumnsSQL, "("), ")")
-			copySQL = "COPY (SELECT " + columns + " FROM ONLY " + t.NameSQL + " WHERE " + conditionSQL + ")"
+			copySQL = "COPY (SELECT " + columns + " FROM ONLY " + t.NameSQL + " WHERE " + t.sampleSQL + ")"
 		}
 		reads = append(reads, copySQL+" TO stdout")
 	}

@@ -41,22 +41,21 @@ func (r record) listUsedTables(steps []lint.ParsedStep) (keys []string, mayUseOt
 		}
 	}
 
-	slices.Sort(keys)
-	return slices.Compact(keys), mayUseOthers
+	return ops.SortedUnique(keys), mayUseOthers
 }
 
 // recordUse notes what the last statement did with the rows of a relation.
 func (l *lockTracer) recordUse(r *watchedRelation, s relationState) {
-	scans := s.scans - r.scans
+	scans := s.Scans - r.scans
 	table := cmp.Or(l.relations[r.indexedTable], r)
-	if scans > 0 || slices.Contains(s.lockModes, locking.RowExclusive) {
+	if scans > 0 || slices.Contains(s.LockModes, locking.RowExclusive) {
 		l.usedTables[table.key] = true
 	}
 	if scans > 0 && !slices.Contains(l.scannedTables, table.key) {
 		l.scannedTables = append(l.scannedTables, table.key)
 	}
 
-	isSource := slices.Contains(s.lockModes, locking.AccessShare) || slices.Contains(s.lockModes, locking.RowShare)
+	isSource := slices.Contains(s.LockModes, locking.AccessShare) || slices.Contains(s.LockModes, locking.RowShare)
 	if table == r && !isSource {
 		r.scansAsTarget += scans
 	}

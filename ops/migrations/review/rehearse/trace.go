@@ -53,8 +53,7 @@ func newLockTracer(ctx context.Context, c *pgx.Conn, hasRows bool) (*lockTracer,
 	var oid uint32
 	var r watchedRelation
 	_, err := pgx.ForEachRow(rows, []any{&oid, &r.key, &r.kind, &r.indexedTable, &r.fileNode}, func() error {
-		relation := r
-		w.relations[oid] = &relation
+		w.relations[oid] = new(r)
 		return nil
 	})
 	return w, err
@@ -64,23 +63,22 @@ func newLockTracer(ctx context.Context, c *pgx.Conn, hasRows bool) (*lockTracer,
 // rolled back.
 func (l *lockTracer) refreshFileNodes(ctx context.Context) error {
 	rows, _ := l.conn.Query(ctx, "SELECT oid, relfilenode FROM pg_catalog.pg_class WHERE oid >= $1", uint32(firstNormalOID))
-	var oid, fileNode uint32
-	_, err := pgx.ForEachRow(rows, []any{&oid, &fileNode}, func() error {
+	fileNodes, err := connect.CollectMap[uint32, uint32](rows)
+	for oid, fileNode := range fileNodes {
 		if r := l.relations[oid]; r != nil {
 			r.fileNode = fileNode
 		}
-		return nil
-	})
+	}
 	return err
 }
 
 // relationState describes a relation that the transaction has locked.
 type relationState struct {
-	oid       uint32
-	lockModes []string
-	fileNode  uint32 // 0 if the relation no longer exists
-	scans     int64
-	written   lint.WrittenRows
+	OID       uint32
+	LockModes []string
+	FileNode  uint32 // 0 if the relation no longer exists
+	Scans     int64
+	lint.WrittenRows
 }
 
 // resetLocksAndScanCounts forgets the locks of the previous transaction, and reads how often each relation was scanned. PostgreSQL
@@ -100,10 +98,10 @@ func (l *lockTracer) resetLocksAndScanCounts(ctx context.Context, firstSQL ...st
 		FROM pg_catalog.pg_stat_xact_user_tables WHERE seq_scan + n_tup_ins + n_tup_upd + n_tup_del > 0`
 	batch.Queue(countersSQL).Query(func(rows pgx.Rows) error {
 		var s relationState
-		targets := []any{&s.oid, &s.scans, &s.written.Inserted, &s.written.Updated, &s.written.Deleted}
-		_, err := pgx.ForEachRow(rows, targets, func() error {
-			if r := l.relations[s.oid]; r != nil {
-				r.scans, r.written = s.scans, s.written
+		_, err := pgx.ForEachRow(rows, []any{&s.OID, &s.Scans, &s.Inserted, &s.Updated, &s.Deleted}, func() error {
+			if r := l.relations[s.OID]; r != nil {
+				r.scans = s.Scans
+				r.written = s.WrittenRows
 			}
 			return nil
 		})
@@ -114,24 +112,30 @@ func (l *lockTracer) resetLocksAndScanCounts(ctx context.Context, firstSQL ...st
 }
 
 // traceLastStatement returns what the last successful statement has locked, rewritten and scanned. Call it before the
-// transaction ends. isTruncate says that new files are empty, so that nothing was rewritten or scanned.
+// transaction ends. isTruncate says that new files are empty, so that nothing was rewritten or scanned. It follows
+// each statement, so it also looks for a real extension.
 func (l *lockTracer) traceLastStatement(ctx context.Context, isTruncate bool) (lint.StatementTrace, error) {
 	trace := lint.StatementTrace{HadRows: l.hasRows, HeldModes: map[string]string{}}
 	trace.WrittenRows = map[string]lint.WrittenRows{}
-	states, err := l.readLockedRelations(ctx)
-	if err != nil {
+
+	var states []relationState
+	var batch pgx.Batch
+	queueStructs(&batch, &states, lockedRelationsSQL, uint32(firstNormalOID))
+	queueExtensionCheck(&batch)
+	if err := l.conn.SendBatch(ctx, &batch).Close(); err != nil {
 		return trace, err
 	}
+
 	strongestModes := map[uint32]string{} // by oid
 	for _, s := range states {
-		strongestModes[s.oid] = locking.StrongestMode(s.lockModes)
+		strongestModes[s.OID] = locking.StrongestMode(s.LockModes)
 	}
 	for _, s := range states {
-		r := l.relations[s.oid]
+		r := l.relations[s.OID]
 		if r == nil {
 			continue // The plan has created this relation, so nobody else uses it.
 		}
-		r.wasUsed = r.wasUsed || slices.ContainsFunc(s.lockModes, isModeOfQuery)
+		r.wasUsed = r.wasUsed || ops.ContainsAny(s.LockModes, modesOfQueries)
 		if !isTruncate {
 			l.recordUse(r, s)
 		}
@@ -146,22 +150,23 @@ func (l *lockTracer) traceLastStatement(ctx context.Context, isTruncate bool) (l
 		if hasEffect && lock.Mode != locking.AccessShare && !isCoveredByTable {
 			trace.Locks = append(trace.Locks, lock)
 		}
-		if l.hasRows && slices.Contains(s.lockModes, locking.RowExclusive) {
+		if l.hasRows && slices.Contains(s.LockModes, locking.RowExclusive) {
 			trace.WrittenRows[r.key] = lint.WrittenRows{
-				Inserted: s.written.Inserted - r.written.Inserted,
-				Updated:  s.written.Updated - r.written.Updated,
-				Deleted:  s.written.Deleted - r.written.Deleted,
+				Inserted: s.Inserted - r.written.Inserted,
+				Updated:  s.Updated - r.written.Updated,
+				Deleted:  s.Deleted - r.written.Deleted,
 			}
 		}
-		r.lockModes, r.fileNode, r.scans, r.written = s.lockModes, s.fileNode, s.scans, s.written
+		r.lockModes = s.LockModes
+		r.fileNode = s.FileNode
+		r.scans = s.Scans
+		r.written = s.WrittenRows
 	}
 	slices.SortFunc(trace.Locks, func(a, b locking.Lock) int { return strings.Compare(a.Relation, b.Relation) })
 	return trace, nil
 }
 
-func isModeOfQuery(mode string) bool {
-	return mode == locking.AccessShare || mode == locking.RowShare || mode == locking.RowExclusive
-}
+var modesOfQueries = []string{locking.AccessShare, locking.RowShare, locking.RowExclusive}
 
 // listUsedRelations returns the keys of the relations that the traced statements have read or written.
 func (l *lockTracer) listUsedRelations() (keys []string) {
@@ -183,35 +188,19 @@ const lockedRelationsSQL = `SELECT l.relation, l.modes, coalesce(c.relfilenode, 
 			AND database = (SELECT oid FROM pg_catalog.pg_database WHERE datname = pg_catalog.current_database()) GROUP BY relation) l
 		LEFT JOIN pg_catalog.pg_class c ON c.oid = l.relation`
 
-// readLockedRelations follows each statement, so it also looks for a real extension.
-func (l *lockTracer) readLockedRelations(ctx context.Context) ([]relationState, error) {
-	scanState := func(row pgx.CollectableRow) (s relationState, err error) {
-		err = row.Scan(&s.oid, &s.lockModes, &s.fileNode, &s.scans,
-			&s.written.Inserted, &s.written.Updated, &s.written.Deleted)
-		return s, err
-	}
-
-	var states []relationState
-	var batch pgx.Batch
-	batch.Queue(lockedRelationsSQL, uint32(firstNormalOID)).Query(connect.CollectInto(&states, scanState))
-	queueExtensionCheck(&batch)
-	err := l.conn.SendBatch(ctx, &batch).Close()
-	return states, err
-}
-
 // detectStatementLock returns what the last statement did to the relation: its new lock, and whether it rewrote or scanned the relation.
 func (w *watchedRelation) detectStatementLock(s relationState, isTruncate bool) locking.Lock {
-	newModes := slices.DeleteFunc(slices.Clone(s.lockModes), func(mode string) bool { return slices.Contains(w.lockModes, mode) })
+	newModes := ops.Subtract(s.LockModes, w.lockModes)
 	lock := locking.Lock{Relation: w.key, Mode: locking.StrongestMode(newModes)}
 	if isTruncate {
 		return lock
 	}
-	hasNewFile := s.fileNode != w.fileNode && s.fileNode != 0
+	hasNewFile := s.FileNode != w.fileNode && s.FileNode != 0
 	isSequence := w.kind == "S"
 	lock.Rewrite = hasNewFile && !isSequence
-	lock.Scan = s.scans > w.scans && w.indexedTable == 0
+	lock.Scan = s.Scans > w.scans && w.indexedTable == 0
 	if lock.Rewrite { // A rewrite needs the strongest lock, even if the transaction held that before.
-		lock.Mode = locking.StrongestMode(s.lockModes)
+		lock.Mode = locking.StrongestMode(s.LockModes)
 	}
 	return lock
 }

@@ -34,7 +34,7 @@ func tryFiles(ctx context.Context, place site, steps []lint.ParsedStep, prepares
 			err = db.limitSize(ctx, func(ctx context.Context) error { return t.run(ctx, before, preparesReverses) })
 		}
 		if err == nil && t.Failure != nil && db.source.hasRealRows() {
-			t.Failure.Rows = offenderSearch{db}.findOffendingRows(ctx, steps, *t.Failure)
+			t.Failure.Rows = db.findOffendingRows(ctx, steps, *t.Failure)
 		}
 
 		result = t.record

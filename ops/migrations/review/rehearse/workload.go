@@ -82,7 +82,7 @@ func (t *trial) openWorkload(ctx context.Context, copyOptions connect.Options) (
 	if _, err := t.db.conn.Exec(ctx, t.db.settingsSQL()); err != nil { // the statements need the search path
 		return nil
 	}
-	used := lint.MentionedNames(t.steps)
+	used := lint.MentionedRelations(t.steps)
 	attempts := 0
 	for _, recorded := range t.db.job.workload.Statements {
 		query := recorded.Text
@@ -96,10 +96,9 @@ func (t *trial) openWorkload(ctx context.Context, copyOptions connect.Options) (
 			continue
 		}
 		for _, name := range schema.NamesInStatements(n) {
-			isUsed := slices.ContainsFunc(used, func(u schema.RelationName) bool { return u.Name == name.Name })
 			isChosen := func(w *workloadStatement) bool { return w.table == name.Name && w.isWrite == isWrite }
 			isFull := len(chosen) == maxWorkloadStatements || attempts == maxWorkloadAttempts
-			if !isUsed || isFull || slices.ContainsFunc(chosen, isChosen) {
+			if !slices.Contains(used, name.Name) || isFull || slices.ContainsFunc(chosen, isChosen) {
 				continue
 			}
 			attempts++
@@ -122,15 +121,9 @@ func fillParameters(
 ) (sql string, err error) {
 	columns := parameterColumns(n)
 	const valuesOfRow = "pg_catalog.json_each_text(pg_catalog.row_to_json(t))"
-	rows, _ := conn.Query(ctx, "SELECT key, value FROM (SELECT * FROM "+table+" LIMIT 1) t, "+valuesOfRow)
-	values, name, value := map[string]string{}, "", (*string)(nil)
-	_, err = pgx.ForEachRow(rows, []any{&name, &value}, func() error {
-		values[name] = "NULL"
-		if value != nil {
-			values[name] = ops.QuoteLiteral(*value)
-		}
-		return nil
-	})
+	valuesSQL := "SELECT key, pg_catalog.quote_nullable(value) FROM (SELECT * FROM " + table + " LIMIT 1) t, "
+	rows, _ := conn.Query(ctx, valuesSQL+valuesOfRow)
+	values, err := connect.CollectMap[string, string](rows)
 	query = offsetPattern.ReplaceAllString(query, "OFFSET 0")
 	sql = parameterPattern.ReplaceAllStringFunc(query, func(parameter string) string {
 		number, _ := strconv.Atoi(parameter[1:])

@@ -30,16 +30,6 @@ type writtenTable struct {
 	lint.WrittenRows
 }
 
-func queueWrittenTables(batch *pgx.Batch, visit func(writtenTable)) {
-	batch.Queue(writtenRowsSQL).Query(func(rows pgx.Rows) error {
-		tables, err := pgx.CollectRows(rows, pgx.RowToStructByPos[writtenTable])
-		for _, table := range tables {
-			visit(table)
-		}
-		return err
-	})
-}
-
 // queueBegin reads the counters with which a transaction begins, unless it has done that.
 func (w *writeCounter) queueBegin(batch *pgx.Batch, isInTransaction bool) {
 	switch {
@@ -48,7 +38,7 @@ func (w *writeCounter) queueBegin(batch *pgx.Batch, isInTransaction bool) {
 		w.atBegin = nil
 	case w.atBegin == nil:
 		w.atBegin = map[uint32]lint.WrittenRows{}
-		queueWrittenTables(batch, func(t writtenTable) { w.atBegin[t.OID] = t.WrittenRows })
+		queueVisit(batch, writtenRowsSQL, func(t writtenTable) { w.atBegin[t.OID] = t.WrittenRows })
 	}
 }
 
@@ -60,7 +50,7 @@ func (w *writeCounter) queueCommit(batch *pgx.Batch, oldRelations map[uint32]*wa
 
 	atBegin := w.atBegin
 	w.atBegin = nil
-	queueWrittenTables(batch, func(t writtenTable) {
+	queueVisit(batch, writtenRowsSQL, func(t writtenTable) {
 		if old := oldRelations[t.RootOID]; old != nil {
 			t.RootKey = old.key
 		}
