@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/review/compare"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/status/trend"
@@ -59,4 +60,98 @@ func (r Result) splitStatements(failing []compare.LiveStatement) (live, earlier 
 		}
 	}
 	return live, earlier
+}
+
+// statementHistory says when the recorded statements were last called.
+type statementHistory struct {
+	lastCalls  map[int64]trend.LastCall // by the ID of the statement
+	lastActive time.Time                // a recently called statement has had a call after this time
+	releasedAt time.Time                // zero if unknown
+	now        time.Time
+}
+
+func newStatementHistory(
+	report compare.StatementReport, readings []trend.StatementReading, releasedAt, now time.Time,
+) statementHistory {
+	history := statementHistory{lastCalls: map[int64]trend.LastCall{}, releasedAt: releasedAt, now: now}
+	failing := ops.Map(report.Failing, func(s compare.LiveStatement) compare.RecordedStatement {
+		return s.RecordedStatement
+	})
+
+	for _, s := range slices.Concat(report.Recorded, failing) {
+		last := trend.FindLastCall(readings, s.ID, s.CallsOfAllRoles, s.Since)
+		history.lastCalls[s.ID] = last
+		if s.IsRepeated() && last.IsRecent(now) && last.After.After(history.lastActive) {
+			history.lastActive = last.After
+		}
+	}
+	return history
+}
+
+// hasStopped reports whether a statement is overdue while the application sends others. One that the live release is
+// known to have sent has not stopped, however long ago that was.
+func (s statementHistory) hasStopped(id int64) bool {
+	last := s.lastCalls[id]
+	isOfLiveRelease := !s.releasedAt.IsZero() && last.After.After(s.releasedAt.Add(2*trend.MaxReadingDelay))
+	return last.IsOverdue(s.now) && !s.lastActive.Before(last.Before) && !isOfLiveRelease
+}
+
+// classifyFailures decides once which of the failing statements are live, before the linter and the harms use them.
+// readReadings may be nil.
+func (r *Result) classifyFailures(readReadings func() []trend.StatementReading) {
+	report := r.Rehearsal.Comparison
+	if report == nil || len(report.Statements.Failing) == 0 {
+		return
+	}
+
+	var readings []trend.StatementReading
+	if readReadings != nil {
+		readings = readReadings()
+	}
+	history := newStatementHistory(report.Statements, readings, r.LiveCode.Since, time.Now())
+	if !r.LiveCode.Since.IsZero() {
+		r.LiveCode.Reading, _ = trend.FindReadingAtRelease(readings, r.LiveCode.Since, history.now)
+	}
+
+	var stopped, others []compare.LiveStatement
+	for _, s := range report.Statements.Failing {
+		s.LastCall = history.lastCalls[s.ID]
+		if history.hasStopped(s.ID) {
+			stopped = append(stopped, s)
+		} else {
+			others = append(others, s)
+		}
+	}
+
+	r.LiveFailures, r.EarlierFailures = r.splitStatements(others)
+	r.EarlierFailures = append(r.EarlierFailures, stopped...)
+	history.withdrawPredictions(report, stopped)
+}
+
+// withdrawPredictions ends the linter's warnings that rest only on stopped statements. The card names these instead.
+// A required column also needs a recent INSERT that fills it, because new rows may just be rare.
+func (s statementHistory) withdrawPredictions(report *compare.Report, stopped []compare.LiveStatement) {
+	mayBeLive := func(id int64) bool { return !hasStatement(stopped, id) }
+	isRecent := func(id int64) bool {
+		last, isRecorded := s.lastCalls[id]
+		return isRecorded && last.IsRecent(s.now)
+	}
+
+	report.FilledColumns = slices.Clone(report.FilledColumns) // a cached trace shares the lists and maps
+	for _, column := range report.OmittedColumns {
+		if !slices.ContainsFunc(column.OmittingIDs, mayBeLive) && slices.ContainsFunc(column.FillingIDs, isRecent) {
+			report.FilledColumns = append(report.FilledColumns, column.Key)
+		}
+	}
+
+	withHarm := ops.Filter(stopped, compare.LiveStatement.IsRepeated) // it is stored instead of the linter's
+	liveCallers := map[string][]int64{}
+	for function, callers := range report.FunctionCallers {
+		liveCallers[function] = ops.Filter(callers, func(id int64) bool { return !hasStatement(withHarm, id) })
+	}
+	report.FunctionCallers = liveCallers
+}
+
+func hasStatement(statements []compare.LiveStatement, id int64) bool {
+	return slices.ContainsFunc(statements, func(s compare.LiveStatement) bool { return s.ID == id })
 }

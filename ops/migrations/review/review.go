@@ -24,6 +24,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review/definition"
 	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
@@ -174,4 +175,24 @@ func (e Evidence) listUsedRelations() []string {
 		}
 	}
 	return ops.SortedUnique(names)
+}
+
+// maskOldRules hides the secrets in the policies and views that findings quote from the real database. The rule after
+// the files can have parts of the old one.
+func (e Evidence) maskOldRules() {
+	quotesRule := func(f lint.Finding) bool { return f.Before+f.After != "" }
+	if !slices.ContainsFunc(e.Findings, quotesRule) {
+		return
+	}
+
+	var files []string
+	for _, step := range e.TracedSteps {
+		files = append(files, step.Step.File().GetShownSQL())
+	}
+
+	mask := definition.NewMask(files)
+	for i, f := range e.Findings {
+		e.Findings[i].Before = mask.Apply(f.Before)
+		e.Findings[i].After = mask.Apply(f.After)
+	}
 }

@@ -1,5 +1,5 @@
 // Package gap describes what a review or a rehearsal has not checked, and why. Code decides from a gap's Part and Kind.
-// All sentences are in kinds.go and replay.go.
+// All sentences are in kinds.go.
 package gap
 
 import (

@@ -2,6 +2,7 @@ package rehearse
 
 import (
 	"context"
+	_ "embed"
 	"slices"
 	"strings"
 
@@ -14,8 +15,12 @@ import (
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/locking"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrations/review/probe"
 	"github.com/dbbot/dbbot/ops/migrations/review/standin"
 	"github.com/dbbot/dbbot/ops/migrations/snapshot"
+	"github.com/dbbot/dbbot/ops/pg/connect"
 	"github.com/dbbot/dbbot/ops/pg/script"
 	"github.com/dbbot/dbbot/ops/pg/sqltree"
 )
@@ -202,4 +207,124 @@ func findUsedEmptyTables(emptyTables, usedRelations []string) *gap.Gap {
 
 	names := ops.Map(used, func(key string) string { return strings.TrimPrefix(key, "public.") })
 	return gap.New(gap.UsesEmptyTables, names...)
+}
+
+//go:embed gaps.sql
+var gapsSQL string
+
+// queueGaps reads the code of the objects that the copied schema lacks. The batch is for the real database.
+func (m *missingObjects) queueGaps(batch *pgx.Batch, real *realDatabase, copied snapshot.Schema) {
+	_, lost, _ := snapshot.Compare(real.schema, copied)
+	lost = slices.DeleteFunc(lost, func(o snapshot.Object) bool { return o.Kind == "extension" })
+
+	keys := append(ops.Map(lost, snapshot.Object.Key), m.defaults...)
+	if len(keys) > 0 {
+		queueStructs(batch, &m.gaps, gapsSQL, keys, real.providerSchemas)
+	}
+}
+
+// findGapInWrite returns a missing trigger, rule or default that might have made the refused row valid.
+func (f *Failure) findGapInWrite(gaps []probe.Gap) (_ probe.Gap, isFound bool) {
+	if !f.isOfWrite || !pgerrcode.IsIntegrityConstraintViolation(f.Code) {
+		return probe.Gap{}, false
+	}
+
+	return ops.Find(gaps, func(g probe.Gap) bool {
+		changesRows := g.Kind == "trigger" || g.Kind == "rule" || g.Kind == "default"
+		return changesRows && g.Table == f.serverError.TableName
+	})
+}
+
+func mayWriteRows(s script.Statement) bool {
+	return sqltree.UsesPlanner(s.Node) || s.Node.GetDoStmt() != nil || s.Node.GetCallStmt() != nil
+}
+
+// functionsOfWriteSQL is like storedFunctionsSQL, but only the BEFORE triggers of the table $1 count as users.
+const functionsOfWriteSQL = `SELECT proname::text, concat(prosrc, pg_get_function_sqlbody(oid)),
+		oid IN (SELECT tgfoid FROM pg_trigger JOIN pg_class c ON c.oid = tgrelid WHERE relname = $1 AND tgtype & 2 > 0)
+	FROM pg_proc WHERE oid >= 16384 AND probin IS NULL`
+
+// findAbsentData records whether the failed code reads responses, jobs or secrets, which no copy has.
+func (f *fileRunner) findAbsentData(ctx context.Context, step lint.ParsedStep, failure *Failure) error {
+	statements := step.Script.Statements
+	hasExtensions := len(f.replacedExtensions) > 0 || f.hasChangedStandIns
+	if !hasExtensions || !failure.isOfWrite || !failure.mayComeFromValue() {
+		return nil
+	}
+
+	if err := f.exec(ctx, "ROLLBACK"); err != nil {
+		return err
+	}
+
+	var functions []storedFunction
+	var batch pgx.Batch
+	batch.Queue(connect.CatalogSettingsSQL)
+	queueStructs(&batch, &functions, functionsOfWriteSQL, failure.serverError.TableName)
+	if err := f.conn.SendBatch(ctx, &batch).Close(); err != nil {
+		return err
+	}
+
+	for _, s := range statements[:failure.Statement] { // the rollback has removed their functions
+		if created := s.Node.GetCreateFunctionStmt(); created != nil {
+			name := sqltree.UnqualifiedName(created.GetFuncname())
+			functions = append(functions, storedFunction{Name: name, Body: script.FunctionBody(s.Node)})
+		}
+	}
+
+	code := sqltree.RemoveComments(removeCommentsFromBody(statements[failure.Statement]))
+	reachable := listReachableCode(code+"\n"+failure.serverError.Where, functions)
+	failure.absentData = standin.DescribeAbsentData(strings.Join(reachable, "\n"))
+	return nil
+}
+
+func (f *Failure) mayComeFromValue() bool {
+	isRaised := f.serverError != nil && f.serverError.Routine == "exec_stmt_raise"
+	isRefusedValue := pgerrcode.IsDataException(f.Code) || pgerrcode.IsIntegrityConstraintViolation(f.Code)
+	return isRaised || isRefusedValue || pgerrcode.IsPLpgSQLError(f.Code)
+}
+
+// SelectAffectedTables returns those of some tables that the steps name, or that the rehearsal has read or changed. New
+// rows from a trigger do not count, because they need no earlier ones. The names have their schemas. The observation
+// may be zero.
+func (o Observation) SelectAffectedTables(steps []lint.ParsedStep, tables []string) []string {
+	if len(tables) == 0 {
+		return nil
+	}
+
+	isChanged := map[string]bool{}
+	for _, step := range o.Steps {
+		for _, statement := range step.Statements {
+			for _, lock := range statement.Trace.Locks {
+				if lock.Mode != "" && lock.Mode != locking.RowExclusive {
+					isChanged[lock.Relation] = true
+				}
+			}
+		}
+	}
+
+	isNamed := selectUsedTables(steps).IsUsed
+	return ops.Filter(tables, func(key string) bool {
+		return isChanged[key] || slices.Contains(o.scannedTables, key) || isNamed(schema.SplitKey(key))
+	})
+}
+
+// findOmittedRows returns nil unless the result may depend on rows that the backup leaves out.
+func (t *trial) findOmittedRows() *gap.Gap {
+	failure := t.Failure
+	failsWithAnyRows := failure != nil && !canBeCausedByRows(failure.Code)
+	omitted := t.db.gaps.ListObjects(gap.OmittedRows)
+	if len(omitted) == 0 || failsWithAnyRows {
+		return nil
+	}
+
+	steps := t.steps
+	if failure != nil {
+		steps = steps[:failure.Step+1]
+	}
+
+	affected := t.SelectAffectedTables(steps, t.db.missing.omittedParts)
+	if len(affected) == 0 && (failure == nil || !failure.insideFunction) {
+		return nil
+	}
+	return gap.New(gap.UsesOmittedRows, omitted...)
 }

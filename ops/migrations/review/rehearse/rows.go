@@ -2,7 +2,10 @@ package rehearse
 
 import (
 	"context"
+	"fmt"
+	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -10,6 +13,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/history"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
@@ -17,6 +21,8 @@ import (
 	"github.com/dbbot/dbbot/ops/pg/connect"
 	"github.com/dbbot/dbbot/ops/pg/effects"
 	"github.com/dbbot/dbbot/ops/pg/scratchdb"
+	"github.com/dbbot/dbbot/ops/pg/scratchserver"
+	"github.com/dbbot/dbbot/ops/pg/toolhistory"
 )
 
 const (
@@ -191,4 +197,182 @@ func mayRemoveReferencedKeys(n *pg.Node) bool {
 	return slices.ContainsFunc(effects.OfTree(n), func(e effects.Effect) bool {
 		return e.Is(effects.Delete, effects.Truncate, effects.Retype) || n.GetMergeStmt() != nil
 	})
+}
+
+const newBackupHint = "Take a new backup: /db backup now."
+
+// listLaterSteps returns the files that may have run since a backup. They only decide which tables get their rows in
+// a partial copy, so in doubt they are all applied files.
+func (r rowsSite) listLaterSteps(ctx context.Context, origin scratchdb.RowOrigin) []lint.ParsedStep {
+	if origin.IsPresent {
+		return nil
+	}
+
+	var steps []planner.Step
+	for _, m := range r.listLaterMigrations(ctx, origin) {
+		if m.Up != nil {
+			steps = append(steps, planner.Step{Migration: m})
+		}
+	}
+	return lint.ParseSteps(steps)
+}
+
+func (r rowsSite) listLaterMigrations(ctx context.Context, origin scratchdb.RowOrigin) (later []planner.Migration) {
+	source := history.AllTools{Tool: r.job.options.Tool, Table: r.job.real.history, ReadsNames: true}
+	present, err := source.Read(ctx, r.job.real.Reader)
+	if err != nil {
+		return r.current.Applied
+	}
+
+	comparison := origin.CompareHistories(present)
+	configured, _ := ops.Find(present.Tables, func(t toolhistory.Table) bool { return t.IsConfigured })
+	if slices.Contains(comparison.Unread, configured.Tool) {
+		return r.current.Applied
+	}
+
+	for _, change := range comparison.Changes {
+		later = append(later, r.current.ListPossiblyAdded(change, origin.At)...)
+	}
+	return later
+}
+
+// catchUp compares the history of the copy with the real one, and runs the migrations that the copy lacks.
+func (r rowsSite) catchUp(ctx context.Context, db *scratchCopy) error {
+	source := history.Source{Tool: r.job.options.Tool, Table: r.job.real.history, Alias: r.job.options.Alias}
+	earlier, err := source.Read(ctx, db.server.adminConn)
+	if err != nil {
+		return &ops.Error{Message: "The backup's migration history is unreadable.", Hint: newBackupHint, Cause: err}
+	}
+
+	steps, err := r.current.StepsSinceHistory(earlier.History)
+	if err != nil {
+		reason := ops.ErrorMessage(err, "")
+		return &ops.Error{Message: "The backup has other migrations. " + reason, Hint: newBackupHint, Cause: err}
+	}
+	if undone, isFound := ops.Find(steps, func(step planner.Step) bool { return step.Down }); isFound {
+		name := ops.PrintableName(undone.Migration.Name)
+		return &ops.Error{Message: name + " was undone since the backup.", Hint: newBackupHint}
+	}
+	return runEarlierSteps(ctx, db, lint.ParseSteps(steps))
+}
+
+// runEarlierSteps runs the migrations that the real database has and the copy lacks.
+func runEarlierSteps(ctx context.Context, db *scratchCopy, steps []lint.ParsedStep) error {
+	if len(steps) == 0 {
+		return nil
+	}
+	if err := db.addStandIns(ctx, steps); err != nil {
+		return err
+	}
+
+	for _, step := range steps { // each of them may have rewritten all rows, so each has its own size limit
+		trace, err := db.runStep(ctx, step)
+		if err != nil {
+			return err
+		}
+
+		if f := trace.Failure; f != nil {
+			return &ops.Error{
+				Message: fmt.Sprintf("%s has run since the backup, and fails on the rows of the backup: %s.",
+					ops.PrintableName(step.Step.Migration.Name), strings.TrimSuffix(f.Message, ".")),
+				Hint: newBackupHint,
+			}
+		}
+	}
+	return nil
+}
+
+// Tables that are too large for a fresh copy get their rows from the latest backup, on a temporary server.
+
+// BackupSource is a RowSource that needs a server for its copies.
+type BackupSource interface {
+	RowSource
+	// AwaitBackup waits briefly for a verified backup. It returns the bytes that must stay free for the next one.
+	AwaitBackup(ctx context.Context, database string) (reservedBytes int64, _ error)
+	CopyTablesToTemporaryServer(ctx context.Context, database string, server ops.Secret,
+		selectTables tableSelector) (scratchdb.Copy, error)
+}
+
+const (
+	// maxRememberedRehearsals is far above the number of open requests.
+	maxRememberedRehearsals = 1000
+	// largeCopyGrowth is the space for a copy, in multiples of its size. It may be written twice more.
+	largeCopyGrowth = 3
+)
+
+func buildLargeTablesKey(o Options, steps []lint.ParsedStep) string {
+	return o.Alias + " " + hashSteps(steps)
+}
+
+// rememberLargeTables stores the size of the tables whose rows a rehearsal lacked, or 0 if they would add nothing.
+func (r *Rehearser) rememberLargeTables(o Options, steps []lint.ParsedStep, t record) {
+	hasFailed := t.Failure != nil && !t.Failure.DependsOnRows
+	if hasFailed || t.Gaps.HasKind(gap.LongLocks) || t.Copy.Place != TemporaryServer {
+		t.largeTableBytes = 0
+	}
+	r.largeTableBytes.store(buildLargeTablesKey(o, steps), t.largeTableBytes)
+}
+
+// NeedsBackup reports whether merged steps use tables whose rows only RehearseOnRows can try. It first rehearses them
+// if this process has not done that.
+func (r *Rehearser) NeedsBackup(ctx context.Context, o Options, steps []lint.ParsedStep) (bool, error) {
+	if bytes, isKnown := r.largeTableBytes.find(buildLargeTablesKey(o, steps)); isKnown {
+		return bytes > 0, nil
+	}
+
+	live, err := apply.Open(ctx, o.readerOptions(o.URL, o.Setting))
+	if err != nil {
+		return false, err
+	}
+	defer live.Close()
+
+	r.Rehearse(ctx, o, live, steps)
+	bytes, _ := r.largeTableBytes.find(buildLargeTablesKey(o, steps))
+	return bytes > 0, nil
+}
+
+// backupSite restores the latest backup on a temporary server.
+type backupSite struct {
+	job     *rehearsal
+	current planner.Status
+}
+
+// use begins again if a shorter rehearsal needs the temporary server.
+func (b backupSite) use(ctx context.Context, work copyUser) error {
+	o := b.job.options
+	need, err := b.job.readNeedOnce(ctx)
+	if err == nil {
+		need.ReservedBytes, err = o.Backups.AwaitBackup(ctx, o.Alias)
+	}
+	if err != nil {
+		return err
+	}
+
+	tableBytes, _ := b.job.rehearser.largeTableBytes.find(buildLargeTablesKey(o, b.job.steps))
+	need.Bytes = largeCopyGrowth * tableBytes
+	need.IsInBackground = true
+	need.AcceptsOtherLocale = true // backups never go to the live server
+	need.Settings = map[string]string{}
+	maps.Copy(need.Settings, b.job.real.need.Settings)
+	need.Settings["temp_file_limit"] = strconv.Itoa(maxCopiedTableBytes >> 10)
+
+	return b.job.useChosenServer(ctx, need, func(ctx context.Context, choice scratchserver.Choice) error {
+		if choice.Kind != scratchserver.Temporary {
+			return explainMissingServer(choice)
+		}
+
+		restored := rowsSite{job: b.job, current: b.current, place: TemporaryServer}
+		restored.maxBytes = min(maxCopiedTableBytes, choice.FreeBytes/largeCopyGrowth)
+		restored.copyTables = func(ctx context.Context, selectTables tableSelector) (scratchdb.Copy, error) {
+			return o.Backups.CopyTablesToTemporaryServer(ctx, o.Alias, choice.URL, selectTables)
+		}
+		return restored.use(ctx, work)
+	})
+}
+
+func explainMissingServer(choice scratchserver.Choice) error {
+	if choice.Obstacle == nil {
+		return &ops.Error{Message: "dbbot copies backups only to a temporary server, or to that of rehearsal_url."}
+	}
+	return &ops.Error{Message: choice.Obstacle.Message, Hint: choice.Obstacle.Hint, Cause: choice.Obstacle.Cause}
 }
