@@ -41,7 +41,7 @@ func describeTrial(in Input, isHarmless bool) (notes []Note) {
 	}
 
 	level := ops.NoSeverity
-	if goodNews != "" {
+	if goodNews != "" && len(notes) == 0 {
 		level = ops.OK
 	}
 	text := answer.NonEmptyLines(answer.JoinNonEmpty(" ", sentences...))

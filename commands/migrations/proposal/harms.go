@@ -112,7 +112,7 @@ func describeHarm(r review.Result, h harm.Harm) Note {
 		note.Sentence = answer.PlainText(f.Message)
 		note.Advice = answer.NonEmptyLines(f.Why)
 		note.Subject = formatRowLocksSubject(h)
-	case h.Kind == harm.Other: // only its reason states the consequence
+	case h.Kind == harm.Other, h.Kind == harm.BreaksQueries: // its own words state the consequence
 		note.Sentence = answer.PlainText(answer.JoinNonEmpty(" ", f.Message, f.Why) + describeAllowance(f))
 	default:
 		note.Label = nameConsequence(h)
@@ -138,7 +138,7 @@ var (
 	possibleConsequences = map[harm.Kind]consequence{
 		harm.Fails:           {"It may fail", "may fail"},
 		harm.LosesData:       {"Data may be lost", "may lose data"},
-		harm.BreaksQueries:   {"Queries may fail", "may break queries"},
+		harm.BreaksQueries:   {"", "may break queries"},
 		harm.BreaksOlderCode: {"Live code may fail", "may break live code"},
 		harm.ChangesAccess:   {"", "changes access"},
 		harm.Blocks:          {"Other sessions wait", ""},
@@ -146,7 +146,7 @@ var (
 	certainConsequences = map[harm.Kind]consequence{
 		harm.Fails:           {"It will fail", "will fail"},
 		harm.LosesData:       {"Data will be lost", "loses data"},
-		harm.BreaksQueries:   {"Queries will fail", "breaks queries"},
+		harm.BreaksQueries:   {"", "breaks queries"},
 		harm.BreaksOlderCode: {"Live code may fail", "breaks live code"},
 	}
 )
