@@ -93,13 +93,8 @@ func canHoldBy(condition *pg.Node, isChosen func(*pg.Node) bool) bool {
 	return isChosen(condition)
 }
 
-func countNodes(expression *pg.Node, isOfKind func(*pg.Node) bool) (count int) {
-	sqltree.Walk(expression, func(n *pg.Node) {
-		if isOfKind(n) {
-			count++
-		}
-	})
-	return count
+func countNodes(expression *pg.Node, isOfKind func(*pg.Node) bool) int {
+	return len(ops.Filter(schema.ListParts[*pg.Node](expression), isOfKind))
 }
 
 func containsOnly[T any](items []T, isWanted func(T) bool) bool {
@@ -173,15 +168,7 @@ func (bodies functionBodies) findCallerChecks() map[string]bool {
 			usersByName[called] = append(usersByName[called], name)
 		}
 	}
-
-	isCheck := map[string]bool{}
-	for ; len(found) > 0; found = found[1:] {
-		if name := found[0]; !isCheck[name] {
-			isCheck[name] = true
-			found = append(found, usersByName[name]...)
-		}
-	}
-	return isCheck
+	return ops.NewSet(ListReachable(found, usersByName))
 }
 
 // callsCallerCheck reports whether a function leaves it to another one to find out who calls. An overload does not
@@ -253,4 +240,17 @@ func IsCalledInDatabase(name string, f schema.Facts) bool {
 		}
 	}
 	return false
+}
+
+// ListReachable includes the names at which it starts.
+func ListReachable(queue []string, edges map[string][]string) (reached []string) {
+	isReached := map[string]bool{}
+	for ; len(queue) > 0; queue = queue[1:] {
+		if name := queue[0]; !isReached[name] {
+			isReached[name] = true
+			reached = append(reached, name)
+			queue = append(queue, edges[name]...)
+		}
+	}
+	return reached
 }

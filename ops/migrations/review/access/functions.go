@@ -161,17 +161,10 @@ func (r *review) readsOnlyOpenTables(o changedObject, callers []string) bool {
 		return false
 	}
 
-	var tables, subqueries, functions []string
 	queries, isComplete := definition.ParseFunctionBody()
-	for _, query := range queries {
-		sqltree.Walk(query, func(n *pg.Node) {
-			subqueries = append(subqueries, n.GetCommonTableExpr().GetCtename())
-			functions = append(functions, sqltree.UnqualifiedName(n.GetFuncCall().GetFuncname()))
-			if relation := n.GetRangeVar(); relation != nil {
-				tables = append(tables, r.State.KeyOfRelation(relation))
-			}
-		})
-	}
+	body := pg.MakeListNode(queries)
+	tables := ops.Map(schema.ListSources(body), r.State.KeyOfRelation)
+	subqueries := ops.Map(schema.ListParts[*pg.CommonTableExpr](body), (*pg.CommonTableExpr).GetCtename)
 
 	isOpen := func(key string) bool {
 		table, exists := r.after.Find(key)
@@ -183,8 +176,10 @@ func (r *review) readsOnlyOpenTables(o changedObject, callers []string) bool {
 			return r.after.RowAccess(key, table, role, "SELECT").Level == schema.AllRows && showsWholeRowsToAllCallers(r.after, key, table, role)
 		})
 	}
-	callsOwnFunction := slices.ContainsFunc(functions, func(name string) bool { return r.bodies()[name] != nil })
-	return isComplete && len(tables) > 0 && !callsOwnFunction && containsOnly(tables, isOpen)
+	isOwnCall := func(n *pg.Node) bool {
+		return r.bodies()[sqltree.UnqualifiedName(n.GetFuncCall().GetFuncname())] != nil
+	}
+	return isComplete && len(tables) > 0 && countNodes(body, isOwnCall) == 0 && containsOnly(tables, isOpen)
 }
 
 // returnsOneKey reports whether the result is one flag, integer, id or enum value. Policies look up a user's role or team like this.

@@ -7,8 +7,9 @@ import (
 	"strconv"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	pg "github.com/pganalyze/pg_query_go/v6"
-	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
@@ -138,13 +139,8 @@ func numberTables(condition string) string {
 // listConditionTerms returns the names, operators and constants of a condition, sorted. It ignores what PostgreSQL adds
 // when it stores a condition: brackets, casts, aliases and qualifiers.
 func listConditionTerms(condition string) (terms []string) {
-	parsed := sqltree.ParseExpression(condition)
-	if parsed == nil {
-		return nil
-	}
-
-	sqltree.WalkMessages(parsed.ProtoReflect(), func(m protoreflect.Message) {
-		switch m := m.Interface().(type) {
+	for _, part := range schema.ListParts[proto.Message](sqltree.ParseExpression(condition)) {
+		switch m := part.(type) {
 		case *pg.ColumnRef:
 			terms = append(terms, sqltree.UnqualifiedName(m.GetFields()))
 		case *pg.FuncCall:
@@ -164,7 +160,7 @@ func listConditionTerms(condition string) (terms []string) {
 		case *pg.A_Const:
 			terms = append(terms, strings.Trim(sqltree.ExpressionSQL(&pg.Node{Node: &pg.Node_AConst{AConst: m}}), "'"))
 		}
-	})
+	}
 	slices.Sort(terms)
 	return terms
 }

@@ -5,10 +5,13 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
+
 	"github.com/jackc/pgerrcode"
 	"github.com/jackc/pgx/v5"
 	pg "github.com/pganalyze/pg_query_go/v6"
-	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/review/probe"
@@ -82,23 +85,21 @@ func (s *Snapshot) findRefusedStatements() map[int]refusedStatement {
 			continue
 		}
 
-		tree, err := pg.Parse(sqltree.RepairRecordedSyntax(s.application.Workload.Statements[i].Text))
-		if err == nil {
+		tree := schema.ParseStatement(sqltree.RepairRecordedSyntax(s.application.Workload.Statements[i].Text))
+		if tree != nil {
 			refused[i] = newRefusedStatement(tree, o)
 		}
 	}
 	return refused
 }
 
-func newRefusedStatement(tree *pg.ParseResult, o outcome) refusedStatement {
-	statement := refusedStatement{outcome: o}
+func newRefusedStatement(tree *pg.Node, o outcome) refusedStatement {
+	statement := refusedStatement{outcome: o, relations: schema.ListParts[*pg.RangeVar](tree)}
 	isExpression := func(n *pg.Node) bool { return n.GetIndexElem().GetExpr() != nil }
 
 	var names []string
-	sqltree.WalkMessages(tree.ProtoReflect(), func(m protoreflect.Message) {
-		switch n := m.Interface().(type) {
-		case *pg.RangeVar:
-			statement.relations = append(statement.relations, n)
+	for _, part := range schema.ListParts[proto.Message](tree) {
+		switch n := part.(type) {
 		case *pg.FuncCall:
 			names = append(names, sqltree.UnqualifiedName(n.GetFuncname()))
 		case *pg.TypeName:
@@ -109,7 +110,7 @@ func newRefusedStatement(tree *pg.ParseResult, o outcome) refusedStatement {
 				statement.hasComplexKeys = true
 			}
 		}
-	})
+	}
 
 	statement.blamedNames = ops.Filter(names, statement.isBlamed)
 	return statement

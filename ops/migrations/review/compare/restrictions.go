@@ -1,6 +1,7 @@
 package compare
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -190,18 +191,16 @@ func findTableUses(workload Workload, table TableKey) (uses []tableUse) {
 			continue
 		}
 
-		sql := sqltree.RepairRecordedSyntax(statement.Text)
-		tree, _ := pg.Parse(sql) // PostgreSQL cannot plan a statement with an error either
-		for _, parsed := range tree.GetStmts() {
-			sqltree.Walk(parsed.GetStmt(), func(n *pg.Node) {
-				if isTable(n.GetInsertStmt().GetRelation()) {
-					use.inserts = append(use.inserts, n.GetInsertStmt())
-					use.updates = use.updates || n.GetInsertStmt().GetOnConflictClause().GetAction() == pg.OnConflictAction_ONCONFLICT_UPDATE
-				}
-				use.updates = use.updates || isTable(n.GetUpdateStmt().GetRelation()) || isTable(n.GetMergeStmt().GetRelation())
-				use.deletes = use.deletes || isTable(n.GetDeleteStmt().GetRelation())
-			})
-		}
+		tree := schema.ParseStatement(sqltree.RepairRecordedSyntax(statement.Text))
+		sqltree.Walk(tree, func(n *pg.Node) { // PostgreSQL cannot plan a statement with an error either
+			if insert := n.GetInsertStmt(); isTable(insert.GetRelation()) {
+				use.inserts = append(use.inserts, insert)
+				use.updates = use.updates || len(insert.GetOnConflictClause().GetTargetList()) > 0
+			}
+			updated := cmp.Or(n.GetUpdateStmt().GetRelation(), n.GetMergeStmt().GetRelation())
+			use.updates = use.updates || isTable(updated)
+			use.deletes = use.deletes || isTable(n.GetDeleteStmt().GetRelation())
+		})
 		uses = append(uses, use)
 	}
 	return uses

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
+
 	"github.com/jackc/pgerrcode"
 	pg "github.com/pganalyze/pg_query_go/v6"
 
@@ -93,12 +95,12 @@ func (view parsedView) removeQualifier(sql string) string {
 }
 
 func parseView(viewSQL string) parsedView {
-	tree, err := pg.Parse(access.SimplifyCondition(viewSQL))
-	if err != nil || len(tree.GetStmts()) != 1 {
+	query := schema.ParseStatement(access.SimplifyCondition(viewSQL))
+	if query == nil {
 		return parsedView{filter: viewSQL}
 	}
 
-	view, query := parsedView{columns: map[string]string{}}, tree.GetStmts()[0].GetStmt()
+	view := parsedView{columns: map[string]string{}}
 	for _, node := range query.GetSelectStmt().GetTargetList() {
 		target := node.GetResTarget()
 		name := cmp.Or(target.GetName(), sqltree.UnqualifiedName(target.GetVal().GetColumnRef().GetFields()))
@@ -126,12 +128,7 @@ func parseRefresh(sql string) *pg.RefreshMatViewStmt {
 	if !refreshWord.MatchString(sql) {
 		return nil
 	}
-
-	tree, err := pg.Parse(sql)
-	if err != nil || len(tree.GetStmts()) != 1 {
-		return nil
-	}
-	return tree.GetStmts()[0].GetStmt().GetRefreshMatViewStmt()
+	return schema.ParseStatement(sql).GetRefreshMatViewStmt()
 }
 
 func formatRefreshWithoutData(refresh *pg.RefreshMatViewStmt) string {

@@ -5,8 +5,6 @@ import (
 	"strings"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
-	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/pg/sqltree"
@@ -189,14 +187,4 @@ func (w *writeCheck) hasFallibleCast(expression *pg.Node) bool {
 func containsNode(tree *pg.Node, matches func(*pg.Node) bool) (isFound bool) {
 	sqltree.Walk(tree, func(n *pg.Node) { isFound = isFound || matches(n) })
 	return isFound
-}
-
-// listParts returns the parts of a syntax tree that have one type, each before those inside it.
-func listParts[T proto.Message](tree *pg.Node) (parts []T) {
-	sqltree.WalkMessages(tree.ProtoReflect(), func(m protoreflect.Message) {
-		if part, hasType := m.Interface().(T); hasType {
-			parts = append(parts, part)
-		}
-	})
-	return parts
 }

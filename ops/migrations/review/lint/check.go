@@ -1,7 +1,6 @@
 package lint
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"sync"
@@ -217,7 +216,7 @@ func (j *judgedStatement) alteredTable() string {
 // MentionedNames returns the relations and functions that the steps name, existing or not, without duplicates. Facts
 // must describe those that exist, the tables of the indexes, and the related partitions and foreign keys.
 func MentionedNames(steps []ParsedStep) []schema.RelationName {
-	nodes := ops.Map(allStatements(steps), func(s script.Statement) *pg.Node { return s.Node })
+	nodes := ops.Map(ListStatements(steps), func(s script.Statement) *pg.Node { return s.Node })
 	return schema.NamesInStatements(nodes...)
 }
 
@@ -226,8 +225,8 @@ func MentionedRelations(steps []ParsedStep) []string {
 	return append([]string{}, ops.Map(MentionedNames(steps), func(n schema.RelationName) string { return n.Name })...)
 }
 
-// allStatements returns the statements of the steps and of their DO blocks. INSERTs that share a node count once.
-func allStatements(steps []ParsedStep) (statements []script.Statement) {
+// ListStatements returns the statements of the steps and of their DO blocks. INSERTs that share a node count once.
+func ListStatements(steps []ParsedStep) (statements []script.Statement) {
 	for _, p := range steps {
 		for i, s := range p.Script.Statements {
 			if i == 0 || s.Node != p.Script.Statements[i-1].Node {
@@ -236,12 +235,6 @@ func allStatements(steps []ParsedStep) (statements []script.Statement) {
 		}
 	}
 	return statements
-}
-
-// parseStatement returns nil if PostgreSQL's parser refuses the text.
-func parseStatement(sql string) *pg.Node {
-	tree, _ := pg.Parse(sql)
-	return cmp.Or(tree.GetStmts()...).GetStmt()
 }
 
 func truncateName(name string) string { return ops.Printable(name, 40) }

@@ -23,7 +23,7 @@ import (
 func RowEstimateQueries(steps []ParsedStep, f schema.Facts) []string {
 	added := columnsAddedBy(steps)
 	var queries []string
-	for _, s := range allStatements(steps) {
+	for _, s := range ListStatements(steps) {
 		key, _ := locking.ChangedTable(s.Node, f)
 		if _, exists := f.Tables[key]; exists {
 			queries = ops.AppendNew(queries, rowEstimateQuery(s, slices.Concat(added, unanalyzedColumns(s.Node, f))))
@@ -33,7 +33,7 @@ func RowEstimateQueries(steps []ParsedStep, f schema.Facts) []string {
 }
 
 func columnsAddedBy(steps []ParsedStep) (names []string) {
-	for _, s := range allStatements(steps) {
+	for _, s := range ListStatements(steps) {
 		for _, c := range listCommands(s.Node, pg.AlterTableType_AT_AddColumn) {
 			names = append(names, c.GetDef().GetColumnDef().GetColname())
 		}

@@ -206,7 +206,7 @@ func (o *overwriteSearch) readSchemaChange() {
 
 func (o *overwriteSearch) callsWritingFunction() bool {
 	search := overwriteSearch{judgedStatement: o.judgedStatement, readFunctions: map[string]bool{}}
-	for _, call := range listParts[*pg.FuncCall](o.Node) {
+	for _, call := range schema.ListParts[*pg.FuncCall](o.Node) {
 		search.readFunctionsWithName(sqltree.UnqualifiedName(call.GetFuncname()))
 	}
 	return search.mayOverwrite
@@ -275,7 +275,7 @@ func (o *overwriteSearch) recordIndirectWrites() {
 		moved := &pg.RangeVar{Schemaname: n.AlterObjectSchemaStmt.GetNewschema(), Relname: table.GetRelname()}
 		add(moved, o.plan.indirectWrites[o.schema.KeyOfRelation(table)]...)
 	case *pg.Node_CreateStmt, *pg.Node_AlterTableStmt:
-		for _, key := range listParts[*pg.Constraint](o.Node) {
+		for _, key := range schema.ListParts[*pg.Constraint](o.Node) {
 			if key.GetPktable() != nil {
 				add(key.GetPktable(), o.describeCascade(key))
 			}

@@ -202,7 +202,8 @@ func (j *judgedStatement) convertValidateToAdd() *pg.Node {
 			clause := &pg.Node{Node: &pg.Node_Constraint{Constraint: con.Clause}}
 			sql = safersql.AlterCommand(table, &pg.AlterTableCmd{Subtype: pg.AlterTableType_AT_AddConstraint, Def: clause})
 		}
-		if added := parseStatement(strings.TrimSuffix(strings.TrimSuffix(sql, ";"), " NOT VALID")); added != nil {
+		sql = strings.TrimSuffix(strings.TrimSuffix(sql, ";"), " NOT VALID")
+		if added := schema.ParseStatement(sql); added != nil {
 			return added
 		}
 	}
@@ -223,17 +224,16 @@ func isHarmlessCall(call *pg.FuncCall) bool {
 // canCountRowsBeforePlan reports whether dbbot may run the query before the plan: its tables are as they were before the plan, and the
 // query runs only PostgreSQL's own code.
 func (j *judgedStatement) canCountRowsBeforePlan(r rowcheck.Requirement) bool {
-	query := parseStatement(r.OffendingRowsSQL)
+	query := schema.ParseStatement(r.OffendingRowsSQL)
 	if query == nil || j.schema.RanUnknownCode() {
 		return false
 	}
 	canRun := true
 	var customColumns []schema.Column // their type may run other code
-	withQueries := ops.Map(listParts[*pg.CommonTableExpr](query), (*pg.CommonTableExpr).GetCtename)
-	sqltree.Walk(query, func(n *pg.Node) {
-		relation := n.GetRangeVar()
-		if relation == nil || relation.GetSchemaname() == "" && slices.Contains(withQueries, relation.GetRelname()) {
-			return
+	withQueries := ops.Map(schema.ListParts[*pg.CommonTableExpr](query), (*pg.CommonTableExpr).GetCtename)
+	for _, relation := range schema.ListSources(query) {
+		if relation.GetSchemaname() == "" && slices.Contains(withQueries, relation.GetRelname()) {
+			continue
 		}
 		key := schema.RelationKey(relation.GetSchemaname(), relation.GetRelname())
 		t, existed := j.schema.TableBeforePlan(key)
@@ -245,7 +245,7 @@ func (j *judgedStatement) canCountRowsBeforePlan(r rowcheck.Requirement) bool {
 				customColumns = append(customColumns, c)
 			}
 		}
-	})
+	}
 	customValues := j.findCustomValues(query, customColumns)
 	isCustom := func(n *pg.Node) bool { return customValues[n] }
 	return canRun && !containsNode(query, func(n *pg.Node) bool {

@@ -170,6 +170,6 @@ func (j *judgedStatement) insertedRows() (rows []*pg.Node, names []string) {
 	if len(names) == 0 {
 		names = ops.Map(j.schema.Tables[j.schema.KeyOfRelation(n.GetRelation())].Columns, func(c schema.Column) string { return c.Name })
 	}
-	whole := parseStatement(j.Text) // the node has only the first row
+	whole := schema.ParseStatement(j.Text) // the node has only the first row
 	return whole.GetInsertStmt().GetSelectStmt().GetSelectStmt().GetValuesLists(), names
 }

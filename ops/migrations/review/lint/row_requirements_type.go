@@ -295,7 +295,7 @@ func (j *judgedStatement) canConvertBeforePlan(query, key string) bool {
 		return false
 	}
 
-	parsed := parseStatement(query)
+	parsed := schema.ParseStatement(query)
 	if mayRunHiddenCode(j.schema, parsed) || !areColumnsAsBeforePlan(j.schema, key, sqltree.ReferencedColumns(parsed)) {
 		return false
 	}

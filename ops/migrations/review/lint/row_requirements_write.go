@@ -32,7 +32,7 @@ func (j *judgedStatement) checkWrittenRows() {
 	}
 
 	key := j.schema.KeyOfRelation(relation)
-	sources := j.listSourceTables()
+	sources := ops.Map(schema.ListSources(j.Node), j.schema.KeyOfRelation)
 	check := writeCheck{judgedStatement: j, key: key, table: j.schema.Tables[key]}
 
 	switch {
@@ -71,16 +71,6 @@ func (j *judgedStatement) markWrittenTablesUnchecked() {
 			j.markUncheckedIfFilled(lock.Relation)
 		}
 	}
-}
-
-// listSourceTables returns the keys of the tables that a write joins or queries.
-func (j *judgedStatement) listSourceTables() (keys []string) {
-	sqltree.Walk(j.Node, func(n *pg.Node) {
-		if relation := n.GetRangeVar(); relation != nil {
-			keys = append(keys, j.schema.KeyOfRelation(relation))
-		}
-	})
-	return keys
 }
 
 func (j *judgedStatement) canCountWrite(sources []string) bool {

@@ -198,7 +198,7 @@ func (j *judgedStatement) roleAndTypeRequirements() (requirements []catalogueReq
 	if j.Node.GetDropRoleStmt() != nil {
 		return nil
 	}
-	for _, part := range listParts[proto.Message](j.Node) {
+	for _, part := range schema.ListParts[proto.Message](j.Node) {
 		switch m := part.(type) {
 		case *pg.RoleSpec:
 			if m.GetRoletype() == pg.RoleSpecType_ROLESPEC_CSTRING {
@@ -280,7 +280,7 @@ func (j *judgedStatement) findUsedEnumValue() (used string) {
 			used = cmp.Or(used, text)
 		}
 	}
-	tables := ops.SortedUnique(ops.Map(listParts[*pg.RangeVar](j.Node), j.schema.KeyOfRelation))
+	tables := ops.SortedUnique(ops.Map(schema.ListParts[*pg.RangeVar](j.Node), j.schema.KeyOfRelation))
 	visitColumn := func(name string, value *pg.Node) {
 		for _, key := range tables {
 			if column, isFound := j.schema.Tables[key].Column(name); isFound {
@@ -295,7 +295,7 @@ func (j *judgedStatement) findUsedEnumValue() (used string) {
 		visitColumn(c.GetName(), c.GetDef())
 	}
 	sqltree.VisitColumnValues(j.Node, visitColumn)
-	for _, part := range listParts[proto.Message](j.Node) {
+	for _, part := range schema.ListParts[proto.Message](j.Node) {
 		switch part := part.(type) {
 		case *pg.TypeCast:
 			visit(sqltree.UnqualifiedTypeName(part.GetTypeName()), part.GetArg())

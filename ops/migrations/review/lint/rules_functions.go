@@ -47,8 +47,8 @@ func checkSecurityDefinerSearchPath(s *judgedStatement) {
 
 // namesTableWithoutSchema reports whether a temporary table, which any role may create, could replace one of the query.
 func namesTableWithoutSchema(query *pg.Node) bool {
-	subqueries := ops.Map(listParts[*pg.CommonTableExpr](query), (*pg.CommonTableExpr).GetCtename)
-	return slices.ContainsFunc(listParts[*pg.RangeVar](query), func(r *pg.RangeVar) bool {
+	subqueries := ops.Map(schema.ListParts[*pg.CommonTableExpr](query), (*pg.CommonTableExpr).GetCtename)
+	return slices.ContainsFunc(schema.ListParts[*pg.RangeVar](query), func(r *pg.RangeVar) bool {
 		return r.GetSchemaname() == "" && !slices.Contains(subqueries, r.GetRelname())
 	})
 }

@@ -18,7 +18,7 @@ import (
 func (j *judgedStatement) findMutableExpression() (f Finding) {
 	relation := cmp.Or(j.Node.GetIndexStmt().GetRelation(), j.Node.GetAlterTableStmt().GetRelation())
 	t := j.schema.Tables[j.schema.KeyOfRelation(relation)]
-	for _, n := range listParts[*pg.Node](pg.MakeListNode(immutableExpressions(j.Node))) {
+	for _, n := range schema.ListParts[*pg.Node](pg.MakeListNode(immutableExpressions(j.Node))) {
 		column, _ := t.Column(sqltree.UnqualifiedName(n.GetTypeCast().GetArg().GetColumnRef().GetFields()))
 		from := strings.TrimPrefix(column.ResolveTypeKey(), schema.SystemSchema+".")
 		to := sqltree.UnqualifiedTypeName(n.GetTypeCast().GetTypeName())

@@ -47,7 +47,7 @@ func hasUniqueIndex(t schema.Table, columns []string, allowsPartial bool) bool {
 
 // findMissingReferencedKey finds a foreign key to columns without a unique index.
 func (j *judgedStatement) findMissingReferencedKey() (f Finding) {
-	for _, con := range listParts[*pg.Constraint](j.Node) {
+	for _, con := range schema.ListParts[*pg.Constraint](j.Node) {
 		key := j.schema.KeyOfRelation(con.GetPktable())
 		t, isKnown := j.schema.Tables[key]
 		columns := sqltree.StringValues(con.GetPkAttrs())

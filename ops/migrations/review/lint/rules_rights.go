@@ -127,7 +127,7 @@ func checkRowsHiddenByRowSecurity(s *judgedStatement) {
 	if locks := locking.Predict(s.Statement, s.schema.Facts); isWrite && len(locks) > 0 {
 		writtenTable = locks[0].Relation
 	}
-	for _, key := range ops.AppendNew(nil, ops.Map(listParts[*pg.RangeVar](s.Node), s.schema.KeyOfRelation)...) {
+	for _, key := range ops.AppendNew(nil, ops.Map(schema.ListParts[*pg.RangeVar](s.Node), s.schema.KeyOfRelation)...) {
 		privileges := []string{"SELECT"}
 		if isWrite && key == writtenTable {
 			privileges = []string{s.Tag}

@@ -186,7 +186,7 @@ func (s *StatementTrace) scansRelation(statement script.Statement, expected, tra
 // type causes the check on the referenced table, which PostgreSQL does not rewrite.
 func checksForeignKey(n *pg.Node, expected locking.Lock) bool {
 	changesType := sqltree.HasAlterCommand(n, pg.AlterTableType_AT_AlterColumnType) && !expected.Rewrite
-	addsKey := slices.ContainsFunc(listParts[*pg.Constraint](n), func(c *pg.Constraint) bool {
+	addsKey := slices.ContainsFunc(schema.ListParts[*pg.Constraint](n), func(c *pg.Constraint) bool {
 		return c.GetContype() == pg.ConstrType_CONSTR_FOREIGN
 	})
 	return changesType || addsKey || sqltree.HasAlterCommand(n, pg.AlterTableType_AT_ValidateConstraint)

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dbbot/dbbot/ops/migrations/review/access"
+
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/pg/script"
 )
@@ -61,8 +63,8 @@ func (c *Catalogue) FindCoverage(gaps []Gap, migration []script.Statement, chang
 		}
 	}
 
-	coverage := Coverage{gaps: gaps, affected: listReachable(names.changed, graph.users)}
-	coverage.ofWrites = listReachable(nodes, graph.users)
+	coverage := Coverage{gaps: gaps, affected: access.ListReachable(names.changed, graph.users)}
+	coverage.ofWrites = access.ListReachable(nodes, graph.users)
 	coverage.ofReads = ops.Filter(coverage.ofWrites, func(name string) bool {
 		isItsPolicy := func(g Gap) bool { return g.Kind == "policy" && g.findNode() == name }
 		return !slices.Contains(graph.tables, name) || slices.ContainsFunc(gaps, isItsPolicy)

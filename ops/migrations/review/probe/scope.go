@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dbbot/dbbot/ops/migrations/review/access"
+
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops/lazyregexp"
@@ -58,9 +60,9 @@ func (c *Catalogue) LimitToAffected(statements []script.Statement) {
 
 	names := collectNames(statements)
 	graph := c.buildNameGraph(names.functions)
-	affected := listReachable(names.changed, graph.users)
-	connected := slices.Concat(affected, names.mentioned, listReachable(names.cascading, graph.children))
-	tried := slices.Concat(connected, listReachable(graph.dynamic, graph.users))
+	affected := access.ListReachable(names.changed, graph.users)
+	connected := slices.Concat(affected, names.mentioned, access.ListReachable(names.cascading, graph.children))
+	tried := slices.Concat(connected, access.ListReachable(graph.dynamic, graph.users))
 	c.scope = scope{
 		omitted:     graph.findUnneeded(tried),
 		unconnected: graph.findUnneeded(connected),
@@ -101,7 +103,7 @@ func (c *Catalogue) listRestrictedNames() []string {
 			names = append(names, findFirstWord(f.Name))
 		}
 	}
-	return listReachable(names, c.buildNameGraph(nil).users)
+	return access.ListReachable(names, c.buildNameGraph(nil).users)
 }
 
 func (c *Catalogue) buildNameGraph(otherObjects []string) nameGraph {
@@ -147,7 +149,7 @@ func (n nameGraph) findUnneeded(names []string) map[string]bool {
 	for name := range n.needs {
 		unneeded[name] = true
 	}
-	for _, name := range listReachable(names, n.needs) {
+	for _, name := range access.ListReachable(names, n.needs) {
 		delete(unneeded, name)
 	}
 	return unneeded
@@ -210,18 +212,6 @@ func listFunctionNames(statement *pg.Node) (names []string) {
 	addName(statement.GetAlterFunctionStmt().GetFunc().GetObjname())
 	sqltree.Walk(statement, func(n *pg.Node) { addName(n.GetObjectWithArgs().GetObjname()) })
 	return names
-}
-
-// listReachable includes the names at which it starts.
-func listReachable(queue []string, edges map[string][]string) (reached []string) {
-	isReached := map[string]bool{}
-	for ; len(queue) > 0; queue = queue[1:] {
-		if name := queue[0]; !isReached[name] {
-			isReached[name] = true
-			reached, queue = append(reached, name), append(queue, edges[name]...)
-		}
-	}
-	return reached
 }
 
 func listWords(text string) []string { return word.FindAllString(strings.ToLower(text), -1) }

@@ -115,11 +115,7 @@ func listNeededTables(failure *pgconn.PgError, statements []script.Statement) (n
 		return nil
 	}
 
-	sqltree.Walk(statements[0].Node, func(n *pg.Node) { // a target is no node of its own
-		if source := n.GetRangeVar(); source != nil {
-			names = append(names, source.GetRelname())
-		}
-	})
+	names = ops.Map(schema.ListSources(statements[0].Node), (*pg.RangeVar).GetRelname)
 	if statements[0].Node.GetDoStmt() != nil {
 		for _, source := range readTable.FindAllStringSubmatch(removeCommentsFromBody(statements[0]), -1) {
 			names = append(names, source[1]+strings.ToLower(source[2]))
@@ -279,8 +275,7 @@ func (f *fileRunner) findAbsentData(ctx context.Context, step lint.ParsedStep, f
 
 func (f *Failure) mayComeFromValue() bool {
 	isRaised := f.serverError != nil && f.serverError.Routine == "exec_stmt_raise"
-	isRefusedValue := pgerrcode.IsDataException(f.Code) || pgerrcode.IsIntegrityConstraintViolation(f.Code)
-	return isRaised || isRefusedValue || pgerrcode.IsPLpgSQLError(f.Code)
+	return isRaised || canBeCausedByRows(f.Code)
 }
 
 // SelectAffectedTables returns those of some tables that the steps name, or that the rehearsal has read or changed. New

@@ -97,13 +97,9 @@ func (o *Observation) countTriedStatements(step, statementCount int) int {
 // listUnnamedDrops returns the dropped objects and the changed columns that no DROP or ALTER TABLE of the steps names.
 func listUnnamedDrops(changes []Change, steps []lint.ParsedStep) (names []string) {
 	var statements []string
-	for _, step := range steps {
-		for _, statement := range step.Script.Statements {
-			for _, s := range statement.ExecutedStatements() {
-				if s.Node.GetDropStmt() != nil || s.Node.GetAlterTableStmt() != nil || s.Node.GetRenameStmt() != nil {
-					statements = append(statements, sqltree.Deparse(s.Node))
-				}
-			}
+	for _, s := range lint.ListStatements(steps) {
+		if s.Node.GetDropStmt() != nil || s.Node.GetAlterTableStmt() != nil || s.Node.GetRenameStmt() != nil {
+			statements = append(statements, sqltree.Deparse(s.Node))
 		}
 	}
 

@@ -5,8 +5,9 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
+
 	pg "github.com/pganalyze/pg_query_go/v6"
-	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/review/gap"
@@ -291,19 +292,8 @@ func (f Folder) describeNeed(steps []lint.ParsedStep) scratchserver.Need {
 
 // listRoles may return empty and reserved names.
 func listRoles(n *pg.Node) (names []string) {
-	if n == nil {
-		return nil
-	}
-
-	sqltree.WalkMessages(n.ProtoReflect(), func(m protoreflect.Message) {
-		switch part := m.Interface().(type) {
-		case *pg.RoleSpec:
-			names = append(names, part.GetRolename())
-		case *pg.CreateRoleStmt:
-			names = append(names, part.GetRole())
-		}
-	})
-	return names
+	names = ops.Map(schema.ListParts[*pg.RoleSpec](n), (*pg.RoleSpec).GetRolename)
+	return append(names, n.GetCreateRoleStmt().GetRole())
 }
 
 // addCreatedExtension accepts a nil statement.
@@ -313,8 +303,8 @@ func addCreatedExtension(all []scratchserver.Extension, created *pg.CreateExtens
 		return all
 	}
 
-	schema := script.FindOption(created.GetOptions(), "schema").GetArg().GetString_().GetSval()
-	return append(all, scratchserver.Extension{Name: created.GetExtname(), Schema: schema})
+	home := script.FindOption(created.GetOptions(), "schema").GetArg().GetString_().GetSval()
+	return append(all, scratchserver.Extension{Name: created.GetExtname(), Schema: home})
 }
 
 // cannotRun reports whether a statement acts outside the database, or needs a superuser for an extension.

@@ -86,11 +86,7 @@ func (t *trial) openWorkload(ctx context.Context, copyOptions connect.Options) (
 	attempts := 0
 	for _, recorded := range t.db.job.workload.Statements {
 		query := recorded.Text
-		tree, parseErr := pg.Parse(query)
-		if parseErr != nil || len(tree.GetStmts()) != 1 {
-			continue
-		}
-		n := tree.GetStmts()[0].GetStmt()
+		n := schema.ParseStatement(query)
 		isWrite := n.GetInsertStmt() != nil || n.GetUpdateStmt() != nil || n.GetDeleteStmt() != nil
 		if !isWrite && n.GetSelectStmt() == nil || externalCall.MatchString(query) {
 			continue

@@ -217,11 +217,8 @@ func SequenceOfCall(call *pg.FuncCall) (sequenceOrTable *pg.RangeVar, column str
 	if inner := name.GetFuncCall(); sqltree.UnqualifiedName(inner.GetFuncname()) == "pg_get_serial_sequence" && len(inner.GetArgs()) == 2 {
 		name, column = inner.GetArgs()[0], sqltree.StringConstant(inner.GetArgs()[1])
 	}
-	tree, err := pg.Parse("TABLE " + sqltree.StringConstant(name))
-	if err != nil {
-		return nil, ""
-	}
-	return tree.GetStmts()[0].GetStmt().GetSelectStmt().GetFromClause()[0].GetRangeVar(), column
+	from := ParseStatement("TABLE " + sqltree.StringConstant(name)).GetSelectStmt().GetFromClause()
+	return cmp.Or(from...).GetRangeVar(), column
 }
 
 // DisplayName returns the name of a relation as people write it, without the schema public.
@@ -233,4 +230,28 @@ func DisplayObject(key string) string {
 		return "the " + kind + " " + DisplayName(name+arguments)
 	}
 	return DisplayName(key)
+}
+
+// ParseStatement returns nil unless PostgreSQL's parser takes the text for one statement.
+func ParseStatement(sql string) *pg.Node {
+	tree, _ := pg.Parse(sql)
+	if len(tree.GetStmts()) != 1 {
+		return nil
+	}
+	return tree.GetStmts()[0].GetStmt()
+}
+
+// ListParts returns the parts of a syntax tree that have one type, each before those inside it. The tree may be nil.
+func ListParts[T proto.Message](tree *pg.Node) (parts []T) {
+	sqltree.WalkMessages(tree.ProtoReflect(), func(m protoreflect.Message) {
+		if part, hasType := m.Interface().(T); hasType && m.IsValid() {
+			parts = append(parts, part)
+		}
+	})
+	return parts
+}
+
+// ListSources returns the relations that a statement joins or queries. It omits the target of a write.
+func ListSources(n *pg.Node) []*pg.RangeVar {
+	return ops.Subtract(ops.Map(ListParts[*pg.Node](n), (*pg.Node).GetRangeVar), []*pg.RangeVar{nil})
 }

@@ -44,11 +44,8 @@ func (s *State) updateSearchPathAndSuperuser() {
 
 // ParseIdentifiers parses a list of names as PostgreSQL does: names without quotes become lower case.
 func ParseIdentifiers(text string) []string {
-	tree, err := pg.Parse("SET search_path TO " + text)
-	if err != nil {
-		return []string{}
-	}
-	return append([]string{}, ops.Map(tree.GetStmts()[0].GetStmt().GetVariableSetStmt().GetArgs(), sqltree.StringConstant)...)
+	names := ParseStatement("SET search_path TO " + text).GetVariableSetStmt().GetArgs()
+	return append([]string{}, ops.Map(names, sqltree.StringConstant)...)
 }
 
 // trackSettings records changes of the role and the search path by SET, RESET, DISCARD ALL and set_config.
