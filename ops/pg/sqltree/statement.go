@@ -2,7 +2,6 @@ package sqltree
 
 import (
 	"cmp"
-	"slices"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 
@@ -14,8 +13,8 @@ func AlterCommands(n *pg.Node) []*pg.AlterTableCmd {
 	return ops.Map(n.GetAlterTableStmt().GetCmds(), (*pg.Node).GetAlterTableCmd)
 }
 
-func HasAlterCommand(n *pg.Node, kind pg.AlterTableType) bool {
-	return slices.ContainsFunc(AlterCommands(n), func(c *pg.AlterTableCmd) bool { return c.GetSubtype() == kind })
+func HasAlterCommand(n *pg.Node, kinds ...pg.AlterTableType) bool {
+	return ops.ContainsAny(ops.Map(AlterCommands(n), (*pg.AlterTableCmd).GetSubtype), kinds)
 }
 
 // CreatedRelation returns the relation that a statement creates, or nil.

@@ -24,6 +24,12 @@ const (
 	dropsObject   objectUse = "drops"   // like needsObject
 )
 
+var usesByAction = map[effects.Action]objectUse{
+	effects.Create: createsObject,
+	effects.Alter:  needsObject,
+	effects.Drop:   dropsObject,
+}
+
 // catalogueRequirement is an object that must exist, or must not exist yet. Otherwise PostgreSQL refuses the statement.
 type catalogueRequirement struct {
 	query       string // selects the object
@@ -105,18 +111,12 @@ func (j *judgedStatement) readOrQueueNumber(query string) (number int64, isKnown
 
 func (j *judgedStatement) catalogueRequirements() (requirements []catalogueRequirement) {
 	switch n := j.Node.GetNode().(type) {
-	case *pg.Node_CreatePolicyStmt:
-		requirements = append(requirements, j.policyRequirement(createsObject, n.CreatePolicyStmt.GetTable(), n.CreatePolicyStmt.GetPolicyName()))
-	case *pg.Node_AlterPolicyStmt:
-		requirements = append(requirements, j.policyRequirement(needsObject, n.AlterPolicyStmt.GetTable(), n.AlterPolicyStmt.GetPolicyName()))
 	case *pg.Node_CreateTrigStmt:
-		if !n.CreateTrigStmt.GetReplace() {
-			requirements = append(requirements, j.triggerRequirement(createsObject, n.CreateTrigStmt.GetRelation(), n.CreateTrigStmt.GetTrigname()))
-		}
+		requirements = j.listEffectRequirements()
 		requirements = append(requirements, namedRequirement(needsObject, "The trigger function",
 			"pg_proc WHERE prorettype = 'pg_catalog.trigger'::pg_catalog.regtype AND proname", sqltree.UnqualifiedName(n.CreateTrigStmt.GetFuncname())))
-	case *pg.Node_DropStmt:
-		requirements = j.dropRequirements()
+	case *pg.Node_CreatePolicyStmt, *pg.Node_AlterPolicyStmt, *pg.Node_DropStmt:
+		requirements = j.listEffectRequirements()
 	case *pg.Node_AlterEnumStmt:
 		requirements = enumValueRequirements(n.AlterEnumStmt)
 	case *pg.Node_CreatePublicationStmt:
@@ -149,14 +149,6 @@ func (j *judgedStatement) catalogueRequirements() (requirements []catalogueRequi
 	return append(requirements, j.roleAndTypeRequirements()...)
 }
 
-func (j *judgedStatement) policyRequirement(use objectUse, table *pg.RangeVar, name string) catalogueRequirement {
-	return j.tablePartRequirement(use, table, "policy "+truncateName(name), "pg_policy WHERE polname = "+ops.QuoteLiteral(name)+" AND polrelid")
-}
-
-func (j *judgedStatement) triggerRequirement(use objectUse, table *pg.RangeVar, name string) catalogueRequirement {
-	return j.tablePartRequirement(use, table, "trigger "+truncateName(name), "pg_trigger WHERE tgname = "+ops.QuoteLiteral(name)+" AND tgrelid")
-}
-
 func (j *judgedStatement) tablePartRequirement(use objectUse, table *pg.RangeVar, part, condition string) catalogueRequirement {
 	key := j.schema.KeyOfRelation(table)
 	tableName := ops.QuoteLiteral(sqltree.TableSQL(schema.SplitKey(key)))
@@ -166,17 +158,21 @@ func (j *judgedStatement) tablePartRequirement(use objectUse, table *pg.RangeVar
 	}
 }
 
-// dropRequirements is for functions, policies and triggers.
-func (j *judgedStatement) dropRequirements() (requirements []catalogueRequirement) {
+// listEffectRequirements is for policies, triggers and dropped functions.
+func (j *judgedStatement) listEffectRequirements() (requirements []catalogueRequirement) {
 	for _, e := range effects.OfTree(j.Node) {
+		use := usesByAction[e.Action]
+		name := ops.QuoteLiteral(e.Name)
 		var r catalogueRequirement
 		switch {
-		case e.Object == pg.ObjectType_OBJECT_FUNCTION && !e.IsOptional:
+		case e.Object == effects.Function && !e.IsOptional:
 			r = namedRequirement(needsObject, "The function", "pg_proc WHERE proname", e.Name)
 		case e.Object == effects.Policy:
-			r = j.policyRequirement(dropsObject, e.Table, e.Name)
-		case e.Object == effects.Trigger:
-			r = j.triggerRequirement(dropsObject, e.Table, e.Name)
+			condition := "pg_policy WHERE polname = " + name + " AND polrelid"
+			r = j.tablePartRequirement(use, e.Table, "policy "+truncateName(e.Name), condition)
+		case e.Object == effects.Trigger && !e.MayReplace:
+			condition := "pg_trigger WHERE tgname = " + name + " AND tgrelid"
+			r = j.tablePartRequirement(use, e.Table, "trigger "+truncateName(e.Name), condition)
 		default:
 			continue
 		}

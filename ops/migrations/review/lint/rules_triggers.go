@@ -102,24 +102,15 @@ func (j *judgedStatement) hasTurnedOff(key, trigger string) bool {
 
 // findTriggerSwitch reports whether a statement turns a trigger on or off.
 func findTriggerSwitch(state *schema.State, s access.Statement, key, trigger string) (isOn, changesIt bool) {
-	if created := s.Node.GetCreateTrigStmt(); created != nil {
-		return true, created.GetTrigname() == trigger && state.KeyOfRelation(created.GetRelation()) == key
-	}
-
-	if drop := s.Node.GetDropStmt(); drop.GetRemoveType() == pg.ObjectType_OBJECT_TRIGGER {
-		table, name := sqltree.SplitObjectOfTable(drop.GetObjects()[0])
-		return false, name == trigger && state.KeyOfRelation(table) == key
-	}
-
-	for _, c := range sqltree.AlterCommands(s.Node) {
-		isAboutIt := c.GetName() == "" || c.GetName() == trigger // ALL and USER have no name
-		if !isAboutIt || state.KeyOfRelation(s.Node.GetAlterTableStmt().GetRelation()) != key {
-			continue
-		}
-
-		if slices.Contains(enablingCommands, c.GetSubtype()) {
+	for _, e := range effects.OfTree(s.Node) {
+		name := e.Command.GetName() // ALL and USER have none
+		switch {
+		case state.KeyOfRelation(e.Table) != key, name != "" && name != trigger:
+		case e.Object == effects.Trigger:
+			return e.Is(effects.Create), e.Name == trigger
+		case slices.Contains(enablingCommands, e.Command.GetSubtype()):
 			isOn, changesIt = true, true
-		} else if slices.Contains(disablingCommands, c.GetSubtype()) {
+		case slices.Contains(disablingCommands, e.Command.GetSubtype()):
 			isOn, changesIt = false, true
 		}
 	}

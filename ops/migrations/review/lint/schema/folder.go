@@ -2,7 +2,6 @@ package schema
 
 import (
 	"cmp"
-	"slices"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 
@@ -109,7 +108,7 @@ func (s *State) listRelationsWithChangedAccess(n *pg.Node) []string {
 	switch {
 	case policyTable != nil:
 		return []string{s.KeyOfRelation(policyTable)}
-	case slices.ContainsFunc(sqltree.AlterCommands(n), changesAccess):
+	case sqltree.HasAlterCommand(n, accessCommands...):
 		return []string{s.KeyOfRelation(n.GetAlterTableStmt().GetRelation())}
 	case n.GetGrantStmt().GetObjtype() == pg.ObjectType_OBJECT_TABLE, n.GetDropStmt().GetRemoveType() == pg.ObjectType_OBJECT_POLICY:
 		return s.listNamedRelations(n)
@@ -117,13 +116,9 @@ func (s *State) listRelationsWithChangedAccess(n *pg.Node) []string {
 	return nil
 }
 
-func changesAccess(c *pg.AlterTableCmd) bool {
-	switch c.GetSubtype() {
-	case pg.AlterTableType_AT_EnableRowSecurity, pg.AlterTableType_AT_DisableRowSecurity,
-		pg.AlterTableType_AT_ForceRowSecurity, pg.AlterTableType_AT_NoForceRowSecurity, pg.AlterTableType_AT_ChangeOwner:
-		return true
-	}
-	return false
+var accessCommands = []pg.AlterTableType{
+	pg.AlterTableType_AT_EnableRowSecurity, pg.AlterTableType_AT_DisableRowSecurity,
+	pg.AlterTableType_AT_ForceRowSecurity, pg.AlterTableType_AT_NoForceRowSecurity, pg.AlterTableType_AT_ChangeOwner,
 }
 
 // FindTable returns a table of the database or, without a database, one that a migration has created. It is zero if there is none.
