@@ -151,7 +151,7 @@ func describeSuccessOnRows(in MeasuredInput) Harm {
 	o := in.Observation
 	note := Note{Topic: RowRehearsalTopic, Level: ops.OK}
 	rowsAt := answer.MomentSpan(o.Copy.RowsAt)
-	note.Sentence = answer.Textf("%s on the rows from %v.", ops.Duration(o.StatementTime()), rowsAt)
+	note.Sentence = answer.Textf("%s, on a copy from %v.", ops.Duration(o.StatementTime()), rowsAt)
 
 	if unmeasured := o.Gaps.Find(gap.Waits); unmeasured != nil && len(o.TableWaits()) > 0 {
 		const format = "dbbot timed the locks, but not the statements of the application: %s"

@@ -141,7 +141,8 @@ func (r Result) listComparedHarms() (found harm.List) {
 		h := newComparedHarm(harm.Catalogue, key.Object(), key.DescribeFailure())
 		h.Level = ops.Warning
 		if !key.StopsRefresh {
-			h.Finding.Plural = access.NewPlural("Upserts fail without the unique keys of", "", key.String())
+			const opening = "Upserts fail, because these unique keys are dropped:"
+			h.Finding.Plural = access.NewPlural(opening, "", key.String())
 		}
 		found = append(found, h)
 		if key.AllowsDuplicates {
