@@ -359,7 +359,5 @@ func (h *historyEdit) addHolds(holds []acceptableHold) {
 	reasons := answer.JoinTexts(" ", ops.Map(holds, acceptableHold.describe)...)
 	const consequence = "After this, it no longer waits for that. If its code does not fit the database, it fails."
 	warning := answer.Textf("%v %s", reasons, consequence)
-
-	h.view.AddWithSeverity(&answer.Section{ID: "release", Title: "Release", Severity: ops.Warning, Summary: warning})
-	h.view.Short.AddWithSeverity(answer.Paragraph(ops.Warning, warning))
+	h.view.AddResults(newSection("release", "Release", ops.Warning, warning))
 }

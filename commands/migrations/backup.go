@@ -94,7 +94,10 @@ func (b backupRequirement) checkFulfilled() error {
 			Hint:    "Set DBBOT_AGE_IDENTITY to the key, then verify a backup: /db backup verify " + string(b.newestVerified.ID),
 		}
 	case b.isRequirementUnmet():
-		return b.newLackedRowsError(requirement)
+		return &ops.Error{
+			Message: requirement + ". " + b.describeLackedRows() + " It does not count for this change.",
+			Hint:    "Remove backup: never from the policy's rule. dbbot then takes a complete backup first.",
+		}
 	case b.now.Sub(b.newestVerified.Started) > b.rule.RequireBackup:
 		age := answer.FormatElapsed(b.now, b.newestVerified.Started)
 		return &ops.Error{Message: fmt.Sprintf("%s, but the latest was taken %s ago.", requirement, age), Hint: takeBackupHint}

@@ -30,8 +30,7 @@ func (t Tools) FetchBuildWarnings(
 		return nil
 	}
 
-	names := ops.Map(readUpPlan(r).Steps, func(s plannedStep) string { return s.Name })
-	code := requestedCode{tools: t, target: r.Target, shortCommit: commit.Text, migrations: names}
+	code := requestedCode{tools: t, target: r.Target, shortCommit: commit.Text, migrations: readUpPlan(r).listNames()}
 	fetchWarning := func(app command.App) answer.BuildWarnings {
 		builds, err := app.Deployments.ListDeployments(ctx)
 		if err != nil { // the task that watches the releases reports a lasting failure
@@ -93,7 +92,5 @@ func (r requestedCode) checkBuildHasCode(ctx context.Context, build vercel.Deplo
 	}
 
 	files := r.tools.ReadFilesOfCommit(ctx, r.target, build.Commit.SHA)
-	names := planner.Names(files.Set.Migrations)
-	isMissing := func(name string) bool { return !slices.Contains(names, name) }
-	return !slices.ContainsFunc(r.migrations, isMissing), files.Err == nil
+	return len(ops.Subtract(r.migrations, planner.Names(files.Set.Migrations))) == 0, files.Err == nil
 }

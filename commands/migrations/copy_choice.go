@@ -94,10 +94,3 @@ func (b backupRequirement) describeLackedRows() string {
 	}
 	return "The latest backup leaves out the rows of " + b.lackedTables.String() + "."
 }
-
-func (b backupRequirement) newLackedRowsError(requirement string) error {
-	return &ops.Error{
-		Message: requirement + ". " + b.describeLackedRows() + " It does not count for this change.",
-		Hint:    "Remove backup: never from the policy's rule. dbbot then takes a complete backup first.",
-	}
-}

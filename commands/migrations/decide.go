@@ -105,11 +105,10 @@ func getStep(s apply.PreparedStep) planner.Step { return s.Step }
 
 // listPolicyRefusals returns the reasons why the policy allows nobody to request this migration now.
 func (m migrationPreview) listPolicyRefusals() (reasons []string) {
-	if err := m.backup.checkFulfilled(); err != nil {
-		reasons = append(reasons, answer.ErrorText(err))
-	}
-	if err := checkReadableSQL(ops.Map(m.steps, getStep), m.backup.rule); err != nil {
-		reasons = append(reasons, answer.ErrorText(err))
+	for _, err := range []error{m.backup.checkFulfilled(), checkReadableSQL(ops.Map(m.steps, getStep), m.backup.rule)} {
+		if err != nil {
+			reasons = append(reasons, answer.ErrorText(err))
+		}
 	}
 	if closed, opens, err := m.backup.rule.Windows.IsClosed(m.backup.now); closed && err == nil {
 		reasons = append(reasons, "The policy allows no migrations until "+
@@ -118,15 +117,12 @@ func (m migrationPreview) listPolicyRefusals() (reasons []string) {
 	return reasons
 }
 
-// fillSection makes the first line the summary. It returns nil if there are no lines.
-func fillSection(section answer.Section, lines []answer.Text) *answer.Section {
+// newSection makes the first line the summary. It returns nil if there are no lines.
+func newSection(id, title string, severity ops.Severity, lines ...answer.Text) *answer.Section {
 	if len(lines) == 0 {
 		return nil
 	}
-	const maxLines = 300 // because a request must stay small enough to be stored
-	section.Summary = lines[0]
-	section.Lines = answer.TruncateLines(maxLines, lines[1:], "%d further lines are not shown.")
-	return &section
+	return &answer.Section{ID: id, Title: title, Severity: severity, Summary: lines[0], Lines: lines[1:]}
 }
 
 const (

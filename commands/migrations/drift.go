@@ -42,9 +42,13 @@ func (d DatabaseMigrations) driftSection() *answer.Section {
 		severity = ops.Warning
 	}
 
+	since := answer.Textf("request #%d", d.drift.SinceRequest)
+	if d.drift.SinceRequest == 0 {
+		since = answer.Text{answer.MomentSpan(d.drift.Since)}
+	}
 	return &answer.Section{
 		ID: "changed_outside_migrations", Title: "Changed outside migrations", Severity: severity,
-		Summary: answer.Textf("%s since %v", ops.FormatCount(len(d.drift.Objects()), "object"), describeBaseline(d.drift)),
+		Summary: answer.Textf("%s since %v", ops.FormatCount(len(d.drift.Objects()), "object"), since),
 		Lines:   append(listDriftedObjects(d.drift), describeHowToEndDrift(d.Target)),
 	}
 }
@@ -59,13 +63,6 @@ func (d DatabaseMigrations) describeDrift() []proposal.Note {
 	note := proposal.ConvertSection(section)[0]
 	note.Advice = section.Lines
 	return []proposal.Note{note}
-}
-
-func describeBaseline(drift planner.Drift) answer.Text {
-	if drift.SinceRequest == 0 {
-		return answer.Text{answer.MomentSpan(drift.Since)}
-	}
-	return answer.Textf("request #%d", drift.SinceRequest)
 }
 
 func (d DatabaseMigrations) uncheckedDriftNotes() []answer.Text {
@@ -128,12 +125,9 @@ func DescribeDrift(target ops.Target, drift planner.Drift) problem.Problem {
 // BuildUncheckedDriftNotice is for a watched database whose drift check has never worked.
 func BuildUncheckedDriftNotice(target ops.Target, cause error) answer.View {
 	title := "dbbot cannot check " + answer.ShortName(target.Database) + " for changes outside migrations"
-	view := answer.NewShort(ops.Unknown, title)
-	view.Lead = answer.PlainText(ops.Redact(ops.ErrorMessageWithHint(cause, "See dbbot's log.")))
+	lead := answer.PlainText(ops.Redact(ops.ErrorMessageWithHint(cause, "See dbbot's log.")))
 
 	status := answer.LiteralSpan("/db migrate status " + command.QuoteArg(target.Database))
-	view.Notes = []answer.Text{
-		answer.Textf("dbbot keeps trying, and says this only once. %v shows whether the check works.", status),
-	}
-	return *view
+	note := answer.Textf("dbbot keeps trying, and says this only once. %v shows whether the check works.", status)
+	return newNotice(ops.Unknown, title, lead).WithNotes(note)
 }

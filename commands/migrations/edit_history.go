@@ -209,7 +209,7 @@ func (h historyEditChange) plan(ctx context.Context, w wantedHistoryEdit) (plann
 	e.Alias, e.SystemID, e.Database = s.Target.Database, s.server.System, s.server.Database
 	e.HistorySchema, e.Tool = s.server.Schema, s.Set.Tool
 	e.From, e.Failed, e.Migrations = s.Status.CurrentVersion, s.Status.Failed, ops.Map(e.migrations, newMigrationNameAndSum)
-	e.view.Scope.Migrations = ops.Map(e.migrations, func(m planner.Migration) string { return m.Name })
+	e.view.Scope.Migrations = planner.Names(e.migrations)
 	return command.PlannedChange[HistoryEditPlan]{Plan: e.HistoryEditPlan, View: e.view, DatabaseIdentity: s.server.Identity()}, nil
 }
 
@@ -307,11 +307,7 @@ func (h historyEditChange) formatOutcomeTitle(set planner.MigrationSet, p Histor
 // approval. A migration that only the history contains has no file to compare.
 func (h HistoryEditPlan) findUnchangedMigrations(set planner.MigrationSet) (migrations []planner.Migration, err error) {
 	for _, wanted := range h.Migrations {
-		i := slices.IndexFunc(set.Migrations, func(m planner.Migration) bool { return m.Name == wanted.Name })
-		m := planner.Migration{Name: wanted.Name}
-		if i >= 0 {
-			m = set.Migrations[i]
-		}
+		m := findMigration(set, wanted.Name)
 		if newMigrationNameAndSum(m) != wanted {
 			return nil, &ops.Error{
 				Message: answer.ShortName(wanted.Name) + " has changed since the approval. Nothing was changed.",
@@ -367,13 +363,10 @@ func describeHistoryState(tool planner.Tool, version string, failed []string) st
 
 func (d DatabaseMigrations) historyEditView(e historyEdit, title, effect string) answer.View {
 	view := answer.View{Title: title, Lead: answer.PlainText(effect + " Only the migration history changes. No SQL is run.")}
-	addState := func(id, title, version string, failed []string) {
-		view.AddSection(answer.Section{
-			ID: id, Title: title, Summary: answer.PlainText(describeHistoryState(d.Set.Tool, version, failed)),
-		})
-	}
-	addState("recorded_now", "Recorded now", d.Status.CurrentVersion, d.Status.Failed)
-	addState("after_this", "After this", e.To, e.StillFailed)
+	before := describeHistoryState(d.Set.Tool, d.Status.CurrentVersion, d.Status.Failed)
+	after := describeHistoryState(d.Set.Tool, e.To, e.StillFailed)
+	view.AddSections(newSection("recorded_now", "Recorded now", ops.NoSeverity, answer.PlainText(before)))
+	view.AddSections(newSection("after_this", "After this", ops.NoSeverity, answer.PlainText(after)))
 
 	view.Short = answer.NewShort(ops.Warning, title)
 	view.Short.AddParagraph(ops.Warning, answer.PlainText(effect))

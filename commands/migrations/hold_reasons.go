@@ -60,7 +60,7 @@ func DescribeHold(d release.Decision) string {
 	case release.PendingMigration:
 		return describePendingHold(d, names+has+" not run.")
 	case release.MissingMigration:
-		return ModelCheck{Missing: d.Names}.DescribeProblem()
+		return DescribeModelProblem(release.ModelCheck{Missing: d.Names})
 	case release.NoCommit:
 		return "It was built without a commit, so dbbot cannot know which migrations it needs."
 	case release.Unchecked:

@@ -104,9 +104,7 @@ func newRenameSection(findings []lint.Finding, tool planner.Tool) *answer.Sectio
 	}
 
 	sentences := lint.AdviseOnRenames(renames[:min(len(renames), maxAdvisedRenames)], tool)
-	section := &answer.Section{ID: "rename", Title: "What to do", Severity: ops.Warning}
-	section.Summary = answer.JoinTexts(" ", sentences...)
-
+	section := newSection("rename", "What to do", ops.Warning, answer.JoinTexts(" ", sentences...))
 	if more := len(renames) - maxAdvisedRenames; more > 0 {
 		section.Lines = answer.NonEmptyLines("Do the same for " + ops.FormatCount(more, "other name") + ".")
 	}

@@ -55,19 +55,16 @@ func ViewNewestFiles(ctx context.Context, set planner.MigrationSet, explainsLock
 
 // summarizeFiles is never green, because the files alone do not prove that a migration is harmless.
 func summarizeFiles(sections []answer.Section, subject string) *answer.View {
-	listNames := func(severity ops.Severity) string {
+	openings := map[ops.Severity]string{
+		ops.Critical: "The linter has severe findings in ",
+		ops.Warning:  "The linter warns about ",
+		ops.Unknown:  "The linter could not check ",
+	}
+	for _, severity := range []ops.Severity{ops.Critical, ops.Warning, ops.Unknown} {
 		chosen := ops.Filter(sections, func(s answer.Section) bool { return s.Severity == severity })
-		return ops.JoinNames(ops.Map(chosen, func(s answer.Section) string { return s.Title }), len(chosen))
-	}
-
-	if names := listNames(ops.Critical); names != "" {
-		return answer.NewShort(ops.Critical, "The linter has severe findings in "+names)
-	}
-	if names := listNames(ops.Warning); names != "" {
-		return answer.NewShort(ops.Warning, "The linter warns about "+names)
-	}
-	if names := listNames(ops.Unknown); names != "" {
-		return answer.NewShort(ops.Unknown, "The linter could not check "+names)
+		if names := ops.Map(chosen, func(s answer.Section) string { return s.Title }); len(names) > 0 {
+			return answer.NewShort(severity, openings[severity]+ops.JoinNames(names, len(names)))
+		}
 	}
 	return answer.NewShort(ops.NoSeverity, "The linter has no warning about "+subject)
 }
@@ -121,10 +118,8 @@ func splitLockNotes(findings []lint.Finding) (warnings, lockNotes []lint.Finding
 }
 
 func summarizeLockNotes(notes []lint.Finding) answer.Text {
-	withTable := ops.Filter(notes, func(f lint.Finding) bool { return f.Table != "" })
-	byTable := ops.GroupBy(withTable, func(f lint.Finding) string { return f.Table })
-	tables := ops.Map(byTable, func(group []lint.Finding) string { return schema.DisplayName(group[0].Table) })
-
+	keys := ops.AppendNew(nil, ops.Map(notes, func(f lint.Finding) string { return f.Table })...)
+	tables := ops.Map(ops.Subtract(keys, []string{""}), schema.DisplayName)
 	names := cmp.Or(ops.JoinNames(tables, len(tables)), "tables")
 	return answer.Textf("note: It locks %s. That matters only for large or busy tables. --details shows more.", names)
 }

@@ -51,13 +51,11 @@ func (m MergeSummary) coversFiles(set planner.MigrationSet) bool {
 // listLateMigrations returns the new files with a version that the database had already passed. golang-migrate stores
 // only its newest version, so they look applied, unless dbbot has recorded the step that skipped them.
 func listLateMigrations(before SeenHistory, now planner.Status) []string {
-	var newest uint64
-	wasApplied := map[uint64]bool{}
-	for _, version := range before.AppliedVersions {
-		wasApplied[version] = true
-		newest = max(newest, version)
+	if len(before.AppliedVersions) == 0 {
+		return nil
 	}
-
+	newest := slices.Max(before.AppliedVersions)
+	wasApplied := ops.NewSet(before.AppliedVersions)
 	return planner.Names(ops.Filter(now.Applied, func(m planner.Migration) bool {
 		return m.Version < newest && !wasApplied[m.Version] && !slices.Contains(before.OtherNames, m.Name)
 	}))

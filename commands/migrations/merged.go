@@ -49,10 +49,9 @@ type MergedMigrations struct {
 func (t Tools) CheckMergedMigrations(
 	ctx context.Context, target ops.Target, last MergeSummary,
 ) (MergedMigrations, error) {
-	folder := t.Databases[target.Database].Migrations
 	var lastDeferRequest approval.RequestID
 	if t.Databases[target.Database].SuspendsWhenIdle {
-		files := ReadMigrationFiles(ctx, folder)
+		files := t.ReadFilesOfCommit(ctx, target, "")
 		if err := cmp.Or(files.Err, checkBranchIsRecent(files.Set)); err != nil {
 			return MergedMigrations{}, err
 		}
@@ -125,15 +124,11 @@ func (m MergedMigrations) SharesFileWith(r approval.Request) bool {
 		return false
 	}
 
-	for _, step := range plan.Steps {
-		isSameFile := func(due planner.Migration) bool {
+	return slices.ContainsFunc(plan.Steps, func(step plannedStep) bool {
+		return !step.Down && slices.ContainsFunc(m.Due, func(due planner.Migration) bool {
 			return due.Name == step.Name || due.Up != nil && due.Up.Sum == step.Sum
-		}
-		if !step.Down && slices.ContainsFunc(m.Due, isSameFile) {
-			return true
-		}
-	}
-	return false
+		})
+	})
 }
 
 func digestFolder(set planner.MigrationSet) string {
@@ -182,14 +177,13 @@ func (m MergedMigrations) ExplainOutdated(r approval.Request) string {
 	followsRelease := len(ops.ParseCommandCall(r.EncodedCall).Args) == 1 // it names no number and no version
 	for _, step := range plan.Steps {
 		name := answer.ShortName(step.Name)
-		hasName := func(other planner.Migration) bool { return other.Name == step.Name }
-		current, _ := ops.Find(m.set.Migrations, hasName)
+		current := findMigration(m.set, step.Name)
 		switch {
 		case current.Up == nil:
 			return name + " is no longer in the folder."
 		case current.Up.Sum != step.Sum || current.Up.WholeSum != step.WholeSum:
 			return name + " has changed since this request."
-		case followsRelease && !m.ReleaseIsLive && slices.ContainsFunc(listDeferred(m.status), hasName):
+		case followsRelease && !m.ReleaseIsLive && slices.Contains(planner.Names(listDeferred(m.status)), step.Name):
 			return name + " now runs after the next release."
 		case !step.WasDeferred && m.status.WasDeferred(current):
 			return name + " now runs after the release, and gets a new card."
@@ -213,20 +207,14 @@ func (m MergedMigrations) ExplainOutdated(r approval.Request) string {
 // ExplainReplaced returns "" unless the requester of r has since requested all its files again, and nobody has voted on r.
 // The approval of either card would waste that of the other.
 func (m MergedMigrations) ExplainReplaced(r approval.Request, pending []approval.Request) string {
+	names := readUpPlan(r).listNames()
 	for _, other := range pending {
 		mayReplace := other.ID > r.ID && other.Requester == r.Requester && len(r.Votes) == 0 && m.ExplainOutdated(other) == ""
-		if mayReplace && containsSteps(readUpPlan(other).Steps, readUpPlan(r).Steps) {
+		if mayReplace && len(names) > 0 && len(ops.Subtract(names, readUpPlan(other).listNames())) == 0 {
 			return "Replaced by " + other.ID.String() + ", which also has these migrations."
 		}
 	}
 	return ""
-}
-
-func containsSteps(all, part []plannedStep) bool {
-	isMissing := func(step plannedStep) bool {
-		return !slices.ContainsFunc(all, func(other plannedStep) bool { return other.Name == step.Name })
-	}
-	return len(part) > 0 && !slices.ContainsFunc(part, isMissing)
 }
 
 // OvertakenView is about merged files that are not pending, although they have not run: their version is too low, or
@@ -321,7 +309,7 @@ func (m MergedMigrations) ListPendingSums() map[string]string {
 // ReplacedOfferView says why an offer has ended. offered is the result of ListPendingSums when it was made. isReplaced
 // is false if that has each due migration in its present form, or is empty.
 func (m MergedMigrations) ReplacedOfferView(offered map[string]string) (view answer.View, isReplaced bool) {
-	var added, changed, removed []string
+	var added, changed []string
 	sums := m.ListPendingSums()
 	for _, name := range planner.Names(m.Due) {
 		switch sum, wasOffered := offered[name]; {
@@ -335,13 +323,7 @@ func (m MergedMigrations) ReplacedOfferView(offered map[string]string) (view ans
 		return view, false
 	}
 
-	inFolder := planner.Names(m.set.Migrations)
-	for _, name := range slices.Sorted(maps.Keys(offered)) {
-		if !slices.Contains(inFolder, name) {
-			removed = append(removed, name)
-		}
-	}
-
+	removed := ops.Subtract(slices.Sorted(maps.Keys(offered)), planner.Names(m.set.Migrations))
 	reasons := answer.JoinNonEmpty(" ",
 		describeFiles(removed, "is no longer in the folder", "are no longer in the folder"),
 		describeFiles(changed, "has changed", "have changed"),

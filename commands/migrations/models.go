@@ -18,10 +18,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/runner"
 )
 
-// ModelCheck adds the words to release.ModelCheck.
-type ModelCheck release.ModelCheck
-
-// The advice for ModelCheck.Missing, and its consequences.
+// The advice for release.ModelCheck.Missing, and its consequences.
 const (
 	MissingMigrationFix  = "Create the migration with prisma migrate dev, or write it by hand."
 	ReleasedModelsEffect = "This code is already released, so queries that use it fail. No release waits for it."
@@ -38,10 +35,10 @@ func FormatMissingTitle(database string, missing []string) string {
 }
 
 // AddsColumns is also true if a model only begins to name its schema.
-func (m ModelCheck) AddsColumns() bool { return len(m.ListAdded("")) > 0 }
+func AddsColumns(m release.ModelCheck) bool { return len(m.ListAdded("")) > 0 }
 
-// DescribeProblem returns "" if there is none.
-func (m ModelCheck) DescribeProblem() string {
+// DescribeModelProblem returns "" if there is none.
+func DescribeModelProblem(m release.ModelCheck) string {
 	switch {
 	case len(m.Missing) > 0:
 		return "schema.prisma needs " + answer.JoinNames(m.Missing) + ", which no migration creates."
@@ -53,7 +50,9 @@ func (m ModelCheck) DescribeProblem() string {
 
 // ReadModelChange reads only the repository. It returns the zero value for a project without such models, and an error
 // only if another attempt may help.
-func (t Tools) ReadModelChange(ctx context.Context, target ops.Target, set planner.MigrationSet, base string) (check ModelCheck, _ error) {
+func (t Tools) ReadModelChange(
+	ctx context.Context, target ops.Target, set planner.MigrationSet, base string,
+) (check release.ModelCheck, _ error) {
 	folder := t.Databases[target.Database].Migrations
 	repository, isInGit := folder.Repository.(*git.Repository)
 	if !isInGit || set.Tool != planner.Prisma || base == "" {
@@ -67,7 +66,7 @@ func (t Tools) ReadModelChange(ctx context.Context, target ops.Target, set plann
 	case errors.Is(beforeErr, models.ErrNoSchema) && (afterErr == nil || errors.Is(afterErr, models.ErrNoSchema)):
 		return check, nil
 	case errors.Is(errors.Join(beforeErr, afterErr), ops.ErrUnavailable), ctx.Err() != nil:
-		return ModelCheck{}, cmp.Or(ctx.Err(), errors.Join(beforeErr, afterErr))
+		return release.ModelCheck{}, cmp.Or(ctx.Err(), errors.Join(beforeErr, afterErr))
 	case afterErr != nil:
 		check.UncheckedReason = ops.ErrorMessageWithHint(afterErr, "It cannot read the file.")
 	case beforeErr != nil:
@@ -78,9 +77,11 @@ func (t Tools) ReadModelChange(ctx context.Context, target ops.Target, set plann
 
 // CheckModels judges the change from a base commit to the commit of the set, whose SQL must be trusted. It reads the
 // database only if the change adds columns.
-func (t Tools) CheckModels(ctx context.Context, target ops.Target, set planner.MigrationSet, base string) (ModelCheck, error) {
+func (t Tools) CheckModels(
+	ctx context.Context, target ops.Target, set planner.MigrationSet, base string,
+) (release.ModelCheck, error) {
 	check, err := t.ReadModelChange(ctx, target, set, base)
-	if err != nil || !check.AddsColumns() {
+	if err != nil || !AddsColumns(check) {
 		return check, err
 	}
 

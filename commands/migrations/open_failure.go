@@ -40,9 +40,7 @@ func (m MigrationState) FindOpenFailure(r approval.Request, now time.Time) (name
 
 	age := now.Sub(r.EndedAt)
 	step, isOpen := ops.Find(listUnfinishedSteps(r), func(step plannedStep) bool {
-		hasName := func(other planner.Migration) bool { return other.Name == step.Name }
-		current, _ := ops.Find(m.Set.Migrations, hasName)
-		file := planner.Step{Migration: current, Down: step.Down}.File()
+		file := planner.Step{Migration: findMigration(m.Set, step.Name), Down: step.Down}.File()
 		switch {
 		case file == nil, file.Sum != step.Sum, step.Down && age > failedUndoTTL:
 			return false
@@ -51,7 +49,7 @@ func (m MigrationState) FindOpenFailure(r approval.Request, now time.Time) (name
 		case step.Down:
 			return m.Status.CurrentVersion == step.From
 		}
-		return slices.ContainsFunc(m.Status.Pending, hasName)
+		return slices.Contains(planner.Names(m.Status.Pending), step.Name)
 	})
 	return step.Name, isOpen
 }

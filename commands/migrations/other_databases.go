@@ -25,21 +25,24 @@ type otherDatabase struct {
 }
 
 // readOtherDatabases returns nothing unless the plan is for production, and applies files.
-func (t Tools) readOtherDatabases(ctx context.Context, planned *migrationPreview) (others []otherDatabase) {
-	isWanted := planned.Target.IsProduction() && !planned.steps[0].Step.Down
-	folder := t.Databases[planned.Target.Database].Migrations
-	for _, target := range t.Targets {
-		if isWanted && !target.IsProduction() && isSameFolder(folder, t.Databases[target.Database].Migrations) {
-			others = append(others, otherDatabase{target: target})
-		}
+func (t Tools) readOtherDatabases(ctx context.Context, planned *migrationPreview) []otherDatabase {
+	if !planned.Target.IsProduction() || planned.steps[0].Step.Down {
+		return nil
 	}
-	others = others[:min(len(others), maxOtherDatabases)]
+	others := slices.DeleteFunc(t.listOthersWithSameFolder(planned.Target), ops.Target.IsProduction)
 
 	ctx, cancel := context.WithTimeout(ctx, optionalReadTimeout)
 	defer cancel()
-	return ops.MapParallel(others, func(other otherDatabase) otherDatabase {
-		_, history, err := t.Migrator.ReadHistory(ctx, other.target.Database)
-		return otherDatabase{other.target, planned.Set.CompareWith(history), history.RecordedSteps, err}
+	return ops.MapParallel(others[:min(len(others), maxOtherDatabases)], func(other ops.Target) otherDatabase {
+		_, history, err := t.Migrator.ReadHistory(ctx, other.Database)
+		return otherDatabase{other, planned.Set.CompareWith(history), history.RecordedSteps, err}
+	})
+}
+
+func (t Tools) listOthersWithSameFolder(target ops.Target) []ops.Target {
+	folder := t.Databases[target.Database].Migrations
+	return ops.Filter(t.Targets, func(other ops.Target) bool {
+		return other != target && isSameFolder(folder, t.Databases[other.Database].Migrations)
 	})
 }
 
@@ -57,7 +60,7 @@ func (m migrationPreview) describeOtherDatabases() []proposal.Note {
 		level, result := m.describeRunOn(other)
 		return proposal.Note{
 			Topic:    ops.Topic{ID: "other_databases", Title: "Before production"},
-			Label: "Before production",
+			Label:    "Before production",
 			Level:    level,
 			Sentence: answer.Textf("%v %v", requests.DescribeTarget(other.target), result),
 		}

@@ -37,11 +37,8 @@ func migrationOutcomeView(set planner.MigrationSet, plan MigrationPlan, report a
 	}
 
 	for _, d := range report.FinishedSteps {
-		view.AddSection(answer.Section{
-			ID: "migration", Title: d.Step.Migration.Name,
-			Severity: ops.OK,
-			Summary:  answer.Textf("%s in %s", ops.FormatCount(d.Statements, "statement"), ops.Duration(d.Took)),
-		})
+		summary := answer.Textf("%s in %s", ops.FormatCount(d.Statements, "statement"), ops.Duration(d.Took))
+		view.AddSections(newSection("migration", d.Step.Migration.Name, ops.OK, summary))
 	}
 	if report.Failure != nil {
 		addMigrationFailure(&view, *report.Failure, listBlockerButtons(plan.Alias, report))
@@ -104,10 +101,7 @@ func AddDeadlocks(outcome *answer.View, count int) {
 
 	summary := answer.Textf("%s occurred during the run.", ops.FormatCount(count, "deadlock"))
 	advice := answer.PlainText("Transactions of the application may have failed. PostgreSQL's log has the statements.")
-	outcome.AddWithSeverity(&answer.Section{
-		ID: "deadlocks", Title: "Deadlocks", Severity: ops.Warning, Summary: summary, Lines: []answer.Text{advice},
-	})
-	outcome.Short.AddWithSeverity(answer.Paragraph(ops.Warning, summary, advice))
+	outcome.AddResults(newSection("deadlocks", "Deadlocks", ops.Warning, summary, advice))
 }
 
 // describeReachedVersion says where a database is after a run that did not finish: "at 3" or "between 3 and 4".
@@ -128,19 +122,15 @@ func describeReachedVersion(plan MigrationPlan, report apply.Report, name func(v
 const lockNotAvailableCode = "55P03"
 
 func addMigrationFailure(v *answer.View, f apply.Failure, buttons []answer.Button) {
-	fromPostgres := f.Code != lockNotAvailableCode && !f.IsEndedWait
-
-	messagePrefix := ""
-	if fromPostgres {
+	var messagePrefix, hintPrefix string
+	if isFromPostgres := f.Code != lockNotAvailableCode && !f.IsEndedWait; isFromPostgres {
 		messagePrefix = "PostgreSQL says: "
+		if !f.IsDbbotHint {
+			hintPrefix = "Hint: "
+		}
 	}
 
-	hintPrefix := ""
-	if fromPostgres && !f.IsDbbotHint {
-		hintPrefix = "Hint: "
-	}
-
-	var lines []string
+	lines := []string{describeFailurePosition(f)}
 	if f.Message != "" {
 		lines = append(lines, messagePrefix+f.Message+answer.SQLStateInBrackets(f.Code))
 	}
@@ -155,21 +145,14 @@ func addMigrationFailure(v *answer.View, f apply.Failure, buttons []answer.Butto
 		lines = append(lines, fmt.Sprintf("Applied: the first %s.", ops.FormatCount(f.AppliedStatements, "statement")))
 	}
 
-	section := answer.Section{
-		ID: "failed_migration", Title: f.Name,
-		Severity: ops.Critical,
-		Summary:  answer.PlainText(describeFailurePosition(f)),
-		Lines:    answer.NonEmptyLines(lines...),
-		Buttons:  buttons,
-	}
-
+	section := newSection("failed_migration", f.Name, ops.Critical, answer.NonEmptyLines(lines...)...)
+	section.Buttons = buttons
 	for _, index := range f.InvalidIndexes {
-		section.Lines = append(section.Lines, answer.Text{
-			{Text: "Unfinished index, unused by queries: "}, answer.LiteralSpan(index), {Text: ". The next attempt removes it first."},
-		})
+		const format = "Unfinished index, unused by queries: %v. The next attempt removes it first."
+		section.Lines = append(section.Lines, answer.Textf(format, answer.LiteralSpan(index)))
 	}
 
-	v.AddSection(section)
+	v.AddSections(section)
 	if f.OffendingRowsSQL != "" {
 		v.AddCode("Query to find conflicting rows", f.OffendingRowsSQL)
 		v.Buttons = append(v.Buttons, requests.ConflictingRowsRetryButton)
@@ -219,9 +202,7 @@ func (t Tools) runningMigrationSection(ctx context.Context, s DatabaseMigrations
 	if running == nil {
 		return nil
 	}
-	section := &answer.Section{
-		ID: "running", Title: "Running", Severity: ops.OK, Summary: answer.PlainText(running.String()),
-	}
+	section := newSection("running", "Running", ops.OK, answer.PlainText(running.String()))
 	if running.Request == 0 {
 		return section
 	}
@@ -255,9 +236,7 @@ func (d DatabaseMigrations) failedSection(asker command.Asker) *answer.Section {
 		position = append(answer.PlainText("on the way to version "), position...)
 	}
 	canRepair := asker.IsAllowed(ops.RiskDestroy, d.Target)
-	section := &answer.Section{
-		ID: "failed", Title: "Failed", Severity: ops.Critical, Summary: position,
-	}
+	section := newSection("failed", "Failed", ops.Critical, position)
 	if name, found := d.Status.FindPartlyCommitted(); found {
 		section.Lines = []answer.Text{answer.PlainText(partlyCommittedText), d.describeHowToRepeatCommits(name)}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/review"
+	"github.com/dbbot/dbbot/ops/migrations/review/harm"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/report"
 )
 
@@ -66,15 +67,14 @@ func splitWaitingSteps(change *planner.Change, steps []apply.PreparedStep) (wait
 }
 
 func (m migrationPreview) waitingStepsSection() *answer.Section {
-	if len(m.waitingSteps) == 0 {
+	names := ops.Map(m.waitingSteps, getName)
+	if len(names) == 0 {
 		return nil
 	}
 
-	names := ops.Map(m.waitingSteps, func(s apply.PreparedStep) string { return s.Step.Migration.Name })
-	return &answer.Section{
-		ID: "waiting_migrations", Title: "Merged earlier",
-		Summary: answer.Textf("%s had not run yet. This plan begins after %s.", answer.JoinNames(names), ops.Plural(len(names), "it", "them")),
-	}
+	const format = "%s had not run yet. This plan begins after %s."
+	summary := answer.Textf(format, answer.JoinNames(names), ops.Plural(len(names), "it", "them"))
+	return newSection("waiting_migrations", "Merged earlier", ops.NoSeverity, summary)
 }
 
 // checkMerge returns what an unmerged change breaks in the folder.
@@ -87,12 +87,14 @@ func (d DatabaseMigrations) checkMerge() []report.Finding {
 
 // changedFilesSection shows the findings of checkMerge. It may be nil.
 func (d DatabaseMigrations) changedFilesSection() *answer.Section {
-	section := answer.Section{ID: "changed_files", Title: "Files"}
+	var severity ops.Severity
+	var lines []answer.Text
 	for _, f := range d.checkMerge() {
-		section.Severity = max(section.Severity, f.Level.ToSeverity())
-		section.Lines = append(section.Lines, answer.PlainText(f.What+" "+f.Why))
+		severity = max(severity, f.Level.ToSeverity())
+		lines = append(lines, answer.PlainText(f.What+" "+f.Why))
 	}
-	return fillSection(section, answer.TruncateLines(1+maxShownRisks, section.Lines, "and %d more files"))
+	lines = answer.TruncateLines(1+maxShownRisks, lines, "and %d more files")
+	return newSection("changed_files", "Files", severity, lines...)
 }
 
 // viewWithoutPlan says what the files of a change show, and why there is no plan.
@@ -152,8 +154,8 @@ func addLinterFindings(ctx context.Context, view *answer.View, set planner.Migra
 	steps := apply.ParseSteps(added)
 	result, _ := review.Run(ctx, review.Request{Steps: steps, EarlierSteps: earlier, Tool: set.Tool}) // only a database causes errors
 	view.Title, _ = proposal.FormatTitles(result)
-	for _, h := range proposal.ListFileWarnings(result) {
-		view.AddProblem(h.Level, h.Sentence)
+	for _, h := range result.Harms.OfDetector(harm.Linter).ListWarnings() {
+		view.AddProblem(h.Level, proposal.DescribeWithReason(h.Finding))
 	}
 	if section := newRenameSection(result.Findings, set.Tool); section != nil {
 		view.AddWithSeverity(requests.AsParagraph(*section))

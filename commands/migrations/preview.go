@@ -2,7 +2,6 @@ package migrations
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -126,10 +125,7 @@ func (m MigrationPlan) prepareStepsIfUnchanged(set planner.MigrationSet) ([]appl
 		step := planner.Step{
 			Down: wanted.Down, From: wanted.From, To: wanted.To, Resume: wanted.Resume, AppliedStatements: wanted.AppliedStatements,
 		}
-		i := slices.IndexFunc(set.Migrations, func(migration planner.Migration) bool { return migration.Name == wanted.Name })
-		if i >= 0 {
-			step.Migration = set.Migrations[i]
-		}
+		step.Migration = findMigration(set, wanted.Name)
 		problem := ""
 		switch file := step.File(); {
 		case file == nil || file.Path != wanted.File:

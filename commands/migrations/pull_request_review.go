@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/git"
+	"github.com/dbbot/dbbot/ops/migrations/release"
 	"github.com/dbbot/dbbot/ops/text/markdown"
 )
 
@@ -166,11 +167,11 @@ func formatMarkdown(view answer.View) []string {
 // addModelProblem puts a missing migration before the plan. The view is zero if the pull request has no migration.
 func (p pullRequestReview) addModelProblem(ctx context.Context, view *answer.View) error {
 	check, err := p.checkModels(ctx)
-	if err != nil || check.DescribeProblem() == "" {
+	if err != nil || DescribeModelProblem(check) == "" {
 		return err
 	}
 
-	problem := answer.Paragraph(ops.Unknown, answer.PlainText(check.DescribeProblem()))
+	problem := answer.Paragraph(ops.Unknown, answer.PlainText(DescribeModelProblem(check)))
 	title := view.Title
 	if len(check.Missing) > 0 {
 		problem.Severity = ops.Critical
@@ -190,21 +191,21 @@ func (p pullRequestReview) addModelProblem(ctx context.Context, view *answer.Vie
 }
 
 // checkModels compares with the commit at which the pull request left its base, so it judges only its own models.
-func (p pullRequestReview) checkModels(ctx context.Context) (ModelCheck, error) {
+func (p pullRequestReview) checkModels(ctx context.Context) (release.ModelCheck, error) {
 	wanted := wantedSteps{target: p.target, revision: p.pull.Head.SHA, baseBranch: p.pull.Base.Ref}
 	files := p.tools.readMigrationFilesAfterMerge(ctx, wanted)
 	switch {
 	case errors.Is(files.Err, ops.ErrUnavailable):
-		return ModelCheck{}, files.Err
+		return release.ModelCheck{}, files.Err
 	case files.Err != nil:
-		return ModelCheck{UncheckedReason: "It cannot read the migrations."}, ctx.Err()
+		return release.ModelCheck{UncheckedReason: "It cannot read the migrations."}, ctx.Err()
 	case files.Set.Change == nil: // the base has this commit already
-		return ModelCheck{}, nil
+		return release.ModelCheck{}, nil
 	case files.Set.Change.AncestorID == "":
-		return ModelCheck{UncheckedReason: "The branch has no recent commit in common with its base."}, nil
+		return release.ModelCheck{UncheckedReason: "The branch has no recent commit in common with its base."}, nil
 	case p.pull.IsFromFork():
 		check, err := p.tools.ReadModelChange(ctx, p.target, files.Set, files.Set.Change.AncestorID)
-		if check.AddsColumns() {
+		if AddsColumns(check) {
 			check.UncheckedReason = "It does not ask the database about a fork."
 		}
 		return check, err

@@ -38,15 +38,13 @@ func (rs releaseSource) ReadHistory(ctx context.Context) (planner.History, error
 func (rs releaseSource) CheckModels(
 	ctx context.Context, set planner.MigrationSet, base string,
 ) (release.ModelCheck, error) {
-	check, err := rs.tools.CheckModels(ctx, rs.target, set, base)
-	return release.ModelCheck(check), err
+	return rs.tools.CheckModels(ctx, rs.target, set, base)
 }
 
 func (rs releaseSource) ReadModelChange(
 	ctx context.Context, set planner.MigrationSet, base string,
 ) (release.ModelCheck, error) {
-	check, err := rs.tools.ReadModelChange(ctx, rs.target, set, base)
-	return release.ModelCheck(check), err
+	return rs.tools.ReadModelChange(ctx, rs.target, set, base)
 }
 
 // FindLastRun prefers a request that has not ended.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -75,24 +76,16 @@ func describeMigrationDifference(approvedPlan, newPlan MigrationPlan) string {
 		return "No copy is possible now, and the approved card did not say so."
 	case approvedPlan.Backup != newPlan.Backup:
 		return "The plan now requires another backup than at the approval."
-	case !hasSameRestorePoint(approvedPlan, newPlan):
+	case !reflect.DeepEqual(approvedPlan.RestorePoint, newPlan.RestorePoint):
 		return "The restore point is now another one than at the approval."
 	}
 	return ""
 }
 
-func hasSameRestorePoint(a, b MigrationPlan) bool {
-	if a.RestorePoint == nil || b.RestorePoint == nil {
-		return a.RestorePoint == b.RestorePoint
-	}
-	return *a.RestorePoint == *b.RestorePoint
-}
-
 func (m migrationChange) planAndRehearseMigration(ctx context.Context, wanted wantedSteps) (command.PlannedChange[MigrationPlan], error) {
-	chooseSteps := withNewestFiles(m.tools.withReadableSQL(m.risk, m.chooseSteps))
-	a, err := m.tools.proposeMigration(ctx, wanted, m.risk, chooseSteps)
+	a, err := m.tools.proposeMigration(ctx, wanted, m.risk, m.chooseCheckedSteps)
 	if wanted.reverseRefusal = a.explainRefusedReverse(); wanted.reverseRefusal != "" {
-		a, err = m.tools.proposeMigration(ctx, wanted, m.risk, chooseSteps)
+		a, err = m.tools.proposeMigration(ctx, wanted, m.risk, m.chooseCheckedSteps)
 	}
 	if err != nil {
 		return command.PlannedChange[MigrationPlan]{}, err
@@ -319,9 +312,7 @@ func (m migrationChange) endAndInspectOrphanedRun(
 	view := answer.View{Title: "Applied part of the migration", Lead: answer.PlainText(result.String())}
 	view.Result.FinishedSteps = len(result.FinishedSteps)
 	for _, index := range result.InvalidIndexes {
-		view.AddSection(answer.Section{
-			ID: "unfinished_index", Title: index, Severity: ops.Warning, Summary: answer.PlainText("unfinished index"),
-		})
+		view.AddSections(newSection("unfinished_index", index, ops.Warning, answer.PlainText("unfinished index")))
 	}
 	if result.Outcome != apply.NoStepDone {
 		view = m.tools.AddOrphanedRecoveryPoint(ctx, request, plan.Alias, plan.recovery(), view)

@@ -24,7 +24,7 @@ func (d DatabaseMigrations) shortStatusView(details answer.View) *answer.View {
 		switch s := part.Section; {
 		case s == nil:
 		case s.ID == "pending":
-			short.AddParagraph(ops.NoSeverity, listPendingMigrations(planner.Names(d.Status.Pending))...)
+			short.AddParagraph(ops.NoSeverity, answer.Figure("Pending", nameBriefly(planner.Names(d.Status.Pending))))
 		case s.Severity != ops.NoSeverity, s.ID == "after_the_release", s.ID == "changed_outside_migrations":
 			short.AddSections(requests.AsParagraph(*s))
 		}
@@ -82,17 +82,18 @@ func (d DatabaseMigrations) describePosition() answer.Text {
 	return answer.Textf("%v is at %v, with %s applied.", target, version, ops.FormatCount(applied, "migration"))
 }
 
-func listPendingMigrations(names []string) []answer.Text {
-	if len(names) > maxListedPending {
-		return []answer.Text{answer.Figure("Pending", answer.PlainText(wording.FormatNameRange(names)))}
+func nameBriefly(pending []string) answer.Text {
+	if len(pending) > maxListedPending {
+		return answer.PlainText(wording.FormatNameRange(pending))
 	}
-	return []answer.Text{answer.Figure("Pending", answer.TruncatedLiteralNames(ops.Map(names, answer.ShortName), maxListedPending))}
+	return answer.TruncatedLiteralNames(ops.Map(pending, answer.ShortName), maxListedPending)
 }
 
 // describeHowToAccept returns nil if there are no differences that people can accept.
 func (d DatabaseMigrations) describeHowToAccept() answer.Text {
-	if advice := d.describeHowToEndSquash(); advice != nil {
-		return advice
+	if d.Status.MayBeSquashed() {
+		resolve := "/db " + command.FormatCall(SuggestMarkAsApplied(d.Target.Database, d.Status.Pending[0].Name).Call)
+		return answer.Textf("After a squash, mark the new file as applied: %v.", answer.LiteralSpan(resolve))
 	}
 	if _, err := d.Status.PlanAcceptDifferences(); err != nil {
 		return nil

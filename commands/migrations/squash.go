@@ -74,14 +74,3 @@ func (m migrationPreview) suggestResolve() string {
 	runEarlier := fmt.Sprintf("/db migrate up %d %s", position, command.QuoteArg(m.Target.Database))
 	return condition + "first run the files before it: " + runEarlier + ". Then " + resolve
 }
-
-// describeHowToEndSquash returns nil unless the first pending file may only repeat the applied ones.
-func (d DatabaseMigrations) describeHowToEndSquash() answer.Text {
-	if !d.Status.MayBeSquashed() {
-		return nil
-	}
-
-	call := SuggestMarkAsApplied(d.Target.Database, d.Status.Pending[0].Name).Call
-	return answer.Textf("After a squash, mark the new file as applied: %v.",
-		answer.LiteralSpan("/db "+command.FormatCall(call)))
-}

@@ -32,7 +32,6 @@ type DatabaseMigrations struct {
 	Set           planner.MigrationSet
 	Status        planner.Status
 	RecordedSteps []planner.RecordedStep
-	HistoryRows   []planner.HistoryRow // rows of the migration tool's own table
 
 	seen    SeenFilesReading
 	advisor hostvar.Advisor // only for watched migrations
@@ -74,21 +73,18 @@ func (t Tools) readDatabaseMigrationsAfterMerge(
 		func() { s.seen = t.ReadSeenFiles(ctx, target) },
 		func() { s.server, history, historyErr = session.ReadHistory(ctx) })
 	s.Set = files.Set
-	switch {
-	case files.Err != nil:
-		return s, files.Err
-	case historyErr != nil:
-		return s, historyErr
+	if err := cmp.Or(files.Err, historyErr); err != nil {
+		return s, err
 	}
 	s.Status = s.seen.compare(files.Set, history)
-	s.RecordedSteps, s.HistoryRows = history.RecordedSteps, s.Status.HistoryRows()
+	s.RecordedSteps = history.RecordedSteps
 	if s.Status.UnknownReason != nil {
 		return s, s.Status.UnknownReason
 	}
 	return s, nil
 }
 
-// ReadMigrationFiles reads a folder within a time limit.
+// ReadMigrationFiles reads a folder within a time limit, even if the disk hangs.
 func ReadMigrationFiles(ctx context.Context, folder planner.Folder) FolderReading {
 	if folder.Repository == nil {
 		var cancel context.CancelFunc
@@ -97,7 +93,8 @@ func ReadMigrationFiles(ctx context.Context, folder planner.Folder) FolderReadin
 	} else if deadline, hasDeadline := ctx.Deadline(); hasDeadline { // a repository that hangs must leave time for the rest
 		folder.MaxFetchWait = max(command.StatusFetchWait, time.Until(deadline).Round(time.Second)/2)
 	}
-	return ReadFolder(ctx, folder, folder.Load)
+	set, err := command.LoadFolder(ctx, folder, folder.Load)
+	return FolderReading{Set: set, Err: err}
 }
 
 // ReadFolderForStatus prefers the last known folder to a slow fetch.
@@ -135,12 +132,6 @@ type FolderReading struct {
 	Set  planner.MigrationSet
 	Err  error
 	Seen SeenFilesReading // only for CompareMigrationsWithFolder, whose caller sets it
-}
-
-// ReadFolder returns when ctx ends, even if the disk hangs.
-func ReadFolder(ctx context.Context, folder planner.Folder, read command.FolderLoader) (reading FolderReading) {
-	reading.Set, reading.Err = command.LoadFolder(ctx, folder, read)
-	return reading
 }
 
 func CompareMigrationsWithFolder(s postgres.Status, f FolderReading) MigrationState {
@@ -269,10 +260,8 @@ func (t Tools) PendingAccessFindings(ctx context.Context, s DatabaseMigrations) 
 	defer session.Close()
 	result, err := review.Run(ctx, review.Request{Steps: apply.ParseSteps(planned), Database: session})
 	if err := cmp.Or(err, result.Gaps.FindError(gap.Facts)); err != nil {
-		return []ops.Finding{{
-			Topic: accessTopic, Severity: ops.Unknown,
-			Summary: strings.TrimSuffix(answer.ErrorText(err), "."),
-		}}
+		summary := strings.TrimSuffix(answer.ErrorText(err), ".")
+		return []ops.Finding{{Topic: accessTopic, Severity: ops.Unknown, Summary: summary}}
 	}
 	changes := result.Harms.OfKind(harm.ChangesAccess)
 	if len(changes) == 0 {
@@ -288,4 +277,11 @@ func (t Tools) PendingAccessFindings(ctx context.Context, s DatabaseMigrations) 
 	}
 	command.SetFixCall(&f, command.MigratePlanInfo.DatabaseCall(s.Target.Database))
 	return []ops.Finding{f}
+}
+
+// findMigration returns one without files if the folder lacks the name.
+func findMigration(set planner.MigrationSet, name string) planner.Migration {
+	m, _ := ops.Find(set.Migrations, func(m planner.Migration) bool { return m.Name == name })
+	m.Name = name
+	return m
 }

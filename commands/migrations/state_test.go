@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
@@ -30,7 +31,8 @@ func TestHangingMigrationsFolderTimesOutAndBlocksOneThread(t *testing.T) {
 		asked := make([]func(), 50)
 		for i := range asked {
 			asked[i] = func() {
-				m := migrations.CompareMigrationsWithFolder(HealthyStatus(Orders), migrations.ReadFolder(ctx, planner.Folder{Dir: "/hung"}, read))
+				files := readFolder(ctx, planner.Folder{Dir: "/hung"}, read)
+				m := migrations.CompareMigrationsWithFolder(HealthyStatus(Orders), files)
 				if f := m.Finding(); f.Severity != ops.Unknown || f.Summary != "The migrations folder could not be read in time" {
 					t.Errorf("finding = %+v, want unknown after a timeout", f)
 				}
@@ -40,13 +42,15 @@ func TestHangingMigrationsFolderTimesOutAndBlocksOneThread(t *testing.T) {
 		if n := reading.Load(); n != 1 {
 			t.Errorf("%d threads read the folder, want 1", n)
 		}
-		other := migrations.ReadFolder(t.Context(), planner.Folder{Dir: "/well"}, func() (planner.MigrationSet, error) { return planner.MigrationSet{}, nil })
+		readAtOnce := func() (planner.MigrationSet, error) { return planner.MigrationSet{}, nil }
+		other := readFolder(t.Context(), planner.Folder{Dir: "/well"}, readAtOnce)
 		if other.Err != nil {
 			t.Errorf("another folder: error = %v, want none", other.Err)
 		}
 		close(hung)
 		synctest.Wait()
-		if f := migrations.ReadFolder(t.Context(), planner.Folder{Dir: "/hung"}, read); len(f.Set.Migrations) != 1 || f.Err != nil {
+		f := readFolder(t.Context(), planner.Folder{Dir: "/hung"}, read)
+		if len(f.Set.Migrations) != 1 || f.Err != nil {
 			t.Errorf("after the disk is back: got %+v, want 1 migration", f)
 		}
 	})
@@ -110,4 +114,9 @@ func TestLastMigrationInFolderIsNamedAsItsToolDoes(t *testing.T) {
 	if got := (migrations.MigrationState{}).DescribeLastMigrationInFolder(); got[0].Text != ", and the folder is empty" {
 		t.Errorf("got %s, want that the folder is empty", got)
 	}
+}
+
+func readFolder(ctx context.Context, folder planner.Folder, load command.FolderLoader) migrations.FolderReading {
+	set, err := command.LoadFolder(ctx, folder, load)
+	return migrations.FolderReading{Set: set, Err: err}
 }

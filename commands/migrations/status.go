@@ -47,10 +47,8 @@ func (d DatabaseMigrations) statusView(asker command.Asker, running *answer.Sect
 
 	addList := func(id, title string, severity ops.Severity, names []string, meaning string) {
 		if len(names) > 0 {
-			view.AddWithSeverity(&answer.Section{
-				ID: id, Title: title, Severity: severity, Summary: answer.LiteralNames(names),
-				Lines: answer.NonEmptyLines(meaning),
-			})
+			lines := append([]answer.Text{answer.LiteralNames(names)}, answer.NonEmptyLines(meaning)...)
+			view.AddWithSeverity(newSection(id, title, severity, lines...))
 		}
 	}
 
@@ -60,9 +58,7 @@ func (d DatabaseMigrations) statusView(asker command.Asker, running *answer.Sect
 	}
 
 	for _, fault := range v.Faults {
-		view.AddWithSeverity(&answer.Section{
-			ID: "problem", Title: "Problem", Severity: ops.Critical, Summary: answer.PlainText(fault),
-		})
+		view.AddWithSeverity(newSection("problem", "Problem", ops.Critical, answer.PlainText(fault)))
 	}
 
 	view.AddWithSeverity(d.branchConflictSection())
@@ -76,7 +72,9 @@ func (d DatabaseMigrations) statusView(asker command.Asker, running *answer.Sect
 	advice := d.Set.Tool.Definition().Advice
 	edited := answer.JoinNonEmpty(" ", "The file has changed since it was applied.", advice.EditedFile)
 	addList("edited", "Edited", ops.Warning, v.Edited, edited)
-	if meaning := d.explainOutOfOrder(); meaning != "" {
+	if d.Set.Tool.Definition().RunsOlderFiles {
+		meaning := "Older than applied ones, but pending. The next migrate up applies them" +
+			cmp.Or(advice.OlderPendingFile, ".")
 		addList("out_of_order", "Out of order", ops.Warning, v.OutOfOrder, meaning)
 	} else {
 		addList("never_run", "Never run", ops.Warning, v.OutOfOrder, neverRunAdvice)
@@ -109,22 +107,16 @@ func (d DatabaseMigrations) branchConflictSection() *answer.Section {
 	if len(conflicts) == 0 {
 		return nil
 	}
-	return &answer.Section{
-		ID: "contradicting_branches", Title: "Contradicting branches", Severity: ops.Warning,
-		Summary: answer.PlainText(ops.FormatCount(len(conflicts), "conflict")),
-		Lines:   ops.Map(conflicts, answer.PlainText),
-	}
+	lines := ops.Map(slices.Concat([]string{ops.FormatCount(len(conflicts), "conflict")}, conflicts), answer.PlainText)
+	return newSection("contradicting_branches", "Contradicting branches", ops.Warning, lines...)
 }
 
 // alreadyRanSection shows a pending migration that the database has already applied under another name, with a button that marks
 // this migration as applied.
 func (d DatabaseMigrations) alreadyRanSection(asker command.Asker, renamed planner.RenamedMigration) *answer.Section {
 	fault := d.Status.AlreadyRanError(renamed)
-	section := &answer.Section{
-		ID: "already_applied", Title: "Already applied", Severity: ops.Critical,
-		Summary: answer.LiteralNames([]string{renamed.Name}),
-		Lines:   []answer.Text{answer.PlainText(fault.Message), answer.PlainText(fault.Hint)},
-	}
+	section := newSection("already_applied", "Already applied", ops.Critical,
+		answer.LiteralNames([]string{renamed.Name}), answer.PlainText(fault.Message), answer.PlainText(fault.Hint))
 	if asker.IsAllowed(ops.RiskDestroy, d.Target) && !d.Set.Tool.Definition().StoresOnlyVersion {
 		section.Buttons = []answer.Button{d.countAsAppliedChoice(renamed.Name).confirmedButton()}
 	}
@@ -142,16 +134,6 @@ func (d DatabaseMigrations) explainMissingFiles() string {
 }
 
 const neverRunAdvice = "The tool ignores files that are older than the current version. Give them a higher number."
-
-// explainOutOfOrder explains pending migrations that are older than the last applied one. It returns "" for a tool
-// that never runs them.
-func (d DatabaseMigrations) explainOutOfOrder() string {
-	const explanation = "Older than applied ones, but pending. The next migrate up applies them"
-	if tool := d.Set.Tool.Definition(); tool.RunsOlderFiles {
-		return explanation + cmp.Or(tool.Advice.OlderPendingFile, ".")
-	}
-	return ""
-}
 
 func (d DatabaseMigrations) progressSummary() string {
 	v := d.Status
@@ -287,8 +269,6 @@ func (d DatabaseMigrations) appliedWithoutRequestSection(requests []approval.Req
 	if len(names) == 0 {
 		return nil
 	}
-	return &answer.Section{
-		ID: "applied_outside_dbbot", Title: "Applied outside dbbot", Summary: answer.LiteralNames(names),
-		Lines: answer.NonEmptyLines("By " + string(d.Set.Tool) + " itself, by hand, or for a request that is not stored here."),
-	}
+	who := answer.Textf("By %s itself, by hand, or for a request that is not stored here.", string(d.Set.Tool))
+	return newSection("applied_outside_dbbot", "Applied outside dbbot", ops.NoSeverity, answer.LiteralNames(names), who)
 }

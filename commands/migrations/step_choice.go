@@ -1,6 +1,7 @@
 package migrations
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -33,38 +34,32 @@ func (t Tools) readNewestMigrations(
 	return d, err
 }
 
-// withNewestFiles refuses to choose migrations while the repository cannot be reached. People can still name a file,
-// resume one, go down, and approve what was requested before.
-func withNewestFiles(choose stepChooser) stepChooser {
-	return func(status planner.Status, wanted wantedSteps) ([]planner.Step, error) {
-		steps, err := choose(status, wanted)
-		commit := status.FolderCommit()
-		if err != nil || commit == nil || commit.UnreachableReason == "" {
-			return steps, err
-		}
-
-		isResume := steps[0].Resume && wanted.count == 1
-		if wanted.toVersion != "" || len(wanted.requestedNames) > 0 || steps[0].Down || isResume {
-			return steps, nil
-		}
-
-		message := answer.Textf("dbbot could not fetch the newest migrations. %s", commit.UnreachableReason)
-		hint := answer.Textf("Try again later. To run the files of %v: %v",
-			wording.DescribeCommitAge(commit), formatUpToCommand(steps[len(steps)-1].Migration.Name, wanted.target))
-		return nil, ops.NewError(message, hint, ops.ErrUnavailable)
+// chooseCheckedSteps refuses the steps of a request before dbbot spends time on them.
+func (m migrationChange) chooseCheckedSteps(status planner.Status, wanted wantedSteps) ([]planner.Step, error) {
+	steps, err := m.chooseSteps(status, wanted)
+	if err != nil {
+		return nil, err
 	}
+	rule := m.tools.Policy.Rule(m.risk, wanted.target)
+	return steps, cmp.Or(checkReadableSQL(steps, rule), checkFilesAreNewest(status.FolderCommit(), steps, wanted))
 }
 
-// withReadableSQL refuses the chosen steps before dbbot spends time on them if approvers could not read all of their
-// SQL.
-func (t Tools) withReadableSQL(risk ops.Risk, choose stepChooser) stepChooser {
-	return func(status planner.Status, wanted wantedSteps) ([]planner.Step, error) {
-		steps, err := choose(status, wanted)
-		if err == nil {
-			err = checkReadableSQL(steps, t.Policy.Rule(risk, wanted.target))
-		}
-		return steps, err
+// checkFilesAreNewest refuses to choose migrations while the repository cannot be reached. People can still name a
+// file, resume one, go down, and approve what was requested before.
+func checkFilesAreNewest(commit *planner.Commit, steps []planner.Step, wanted wantedSteps) error {
+	if commit == nil || commit.UnreachableReason == "" {
+		return nil
 	}
+
+	isResume := steps[0].Resume && wanted.count == 1
+	if wanted.toVersion != "" || len(wanted.requestedNames) > 0 || steps[0].Down || isResume {
+		return nil
+	}
+
+	message := answer.Textf("dbbot could not fetch the newest migrations. %s", commit.UnreachableReason)
+	hint := answer.Textf("Try again later. To run the files of %v: %v",
+		wording.DescribeCommitAge(commit), formatUpToCommand(steps[len(steps)-1].Migration.Name, wanted.target))
+	return ops.NewError(message, hint, ops.ErrUnavailable)
 }
 
 // checkReadableSQL returns an error if others must approve the steps and a plan has no room for all of their SQL.

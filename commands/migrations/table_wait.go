@@ -41,12 +41,7 @@ func BuildBlockedView(database string, report apply.Report) answer.View {
 	}
 
 	view := answer.View{Title: "Blocked by", Short: answer.NewShort(ops.Critical, "")}
-	view.AddSection(answer.Section{
-		ID:       "blocked_by",
-		Title:    "Blocked by",
-		Severity: ops.Warning,
-		Summary:  answer.PlainText(report.Blocker.String()),
-	})
+	view.AddSections(newSection("blocked_by", "Blocked by", ops.Warning, answer.PlainText(report.Blocker.String())))
 	view.Short.Buttons = buttons
 	return view
 }
@@ -66,7 +61,11 @@ func AddWaits(outcome *answer.View, report apply.Report) {
 
 	var waited, blocked string
 	if hasWaited {
-		waited = describeWait(report.Wait)
+		others := "other sessions"
+		if report.Wait.Blocker != nil {
+			others = report.Wait.Blocker.FormatName()
+		}
+		waited = "dbbot waited " + ops.Duration(report.Wait.Duration).String() + " for " + others + "."
 	}
 	if hasBlocked {
 		blocked = "The run blocked the application for " + ops.Duration(*report.Blocked).String() + "."
@@ -75,14 +74,5 @@ func AddWaits(outcome *answer.View, report apply.Report) {
 	}
 
 	summary := answer.PlainText(answer.JoinNonEmpty(" ", waited, blocked))
-	outcome.AddSection(answer.Section{ID: "lock_waits", Title: "Waits", Summary: summary})
-	outcome.Short.AddParagraph(ops.NoSeverity, summary)
-}
-
-func describeWait(wait apply.Wait) string {
-	others := "other sessions"
-	if wait.Blocker != nil {
-		others = wait.Blocker.FormatName()
-	}
-	return "dbbot waited " + ops.Duration(wait.Duration).String() + " for " + others + "."
+	outcome.AddToBothLevels(answer.Section{ID: "lock_waits", Title: "Waits", Summary: summary})
 }

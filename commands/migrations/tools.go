@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
 	"github.com/dbbot/dbbot/ops/migrations/runner"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 	"github.com/dbbot/dbbot/ops/rules/policy"
 	"github.com/dbbot/dbbot/ops/rules/task"
@@ -91,4 +92,12 @@ type Rehearser interface {
 // StatementReadings lists what pg_stat_statements had counted at earlier times, the oldest reading first.
 type StatementReadings interface {
 	ListAllStatementReadings(ctx context.Context, database string) ([]trend.StatementReading, error)
+}
+
+// runReadOnly runs one read in a session of its own.
+func (t Tools) runReadOnly(ctx context.Context, database string, read relation.TxFunc) error {
+	session := t.Migrator.NewSession(database)
+	defer session.Close()
+	_, err := session.RunReadOnly(ctx, read)
+	return err
 }

@@ -36,10 +36,8 @@ func (m migrationPreview) describeChosenFiles() string {
 		line = "This runs dbbot's reverse instead of the down file."
 	}
 
-	var names []string
-	for _, s := range ops.Filter(m.steps, func(s apply.PreparedStep) bool { return s.Step.Down && !isGenerated(s) }) {
-		names = append(names, s.Step.Migration.Name)
-	}
+	runsDownFile := func(s apply.PreparedStep) bool { return s.Step.Down && !isGenerated(s) }
+	names := ops.Map(ops.Filter(m.steps, runsDownFile), getName)
 	if len(names) == 0 || m.undo.stored == nil {
 		return line
 	}
@@ -68,8 +66,11 @@ func (m *migrationPreview) adaptReviewToUndo() {
 			findings = append(findings, m.timeLocksOfReverse(step)...)
 		}
 	}
+	// The migration has moved these values. Their old form returns although the new one is gone.
 	for _, count := range m.undo.since.Removed {
-		findings = append(findings, buildRemovalFinding(count, first))
+		loss := lint.Finding{Rule: "drop-table", Level: lint.Warning, Step: first, Statement: -1, LosesData: true}
+		loss.Message = savedrows.DescribeNamed([]saved.Count{count}, savedrows.Forecast)[0]
+		findings = append(findings, loss)
 	}
 	for _, f := range m.Findings {
 		if file := m.steps[f.Step].Step.File(); file.IsGenerated {
@@ -167,13 +168,6 @@ func (m migrationPreview) buildLossFinding(count saved.Count, step int) lint.Fin
 			loss.Level = lint.Severe
 		}
 	}
-	return loss
-}
-
-// buildRemovalFinding is for values that the migration has moved. Their old form returns although the new one is gone.
-func buildRemovalFinding(count saved.Count, step int) lint.Finding {
-	loss := lint.Finding{Rule: "drop-table", Level: lint.Warning, Step: step, Statement: -1, LosesData: true}
-	loss.Message = savedrows.DescribeNamed([]saved.Count{count}, savedrows.Forecast)[0]
 	return loss
 }
 

@@ -64,7 +64,7 @@ func (m *migrationPreview) planReturnOfValues(blocked *planner.LaterError) (step
 
 // mayReadTables is also true for a file that is gone or cannot be analysed.
 func mayReadTables(set planner.MigrationSet, name string, tables []string) bool {
-	m, _ := ops.Find(set.Migrations, func(m planner.Migration) bool { return m.Name == name })
+	m := findMigration(set, name)
 	if m.Up == nil {
 		return true
 	}

@@ -135,7 +135,7 @@ func (t Tools) chooseUndoSteps(
 }
 
 func (d DatabaseMigrations) hasDownFile(name string) bool {
-	m, _ := ops.Find(d.Set.Migrations, func(m planner.Migration) bool { return m.Name == name })
+	m := findMigration(d.Set, name)
 	return m.Down != nil && !m.Down.IsBlank()
 }
 
@@ -209,9 +209,7 @@ func (t Tools) readStoredRun(ctx context.Context, database string, request int64
 		return run, newUnreadReversesError(err)
 	}
 	if len(run.Unsummarized) > 0 {
-		session := t.Migrator.NewSession(database)
-		defer session.Close()
-		_, err = session.RunReadOnly(ctx, run.Summarize)
+		err = t.runReadOnly(ctx, database, run.Summarize)
 	}
 	return run, err
 }
@@ -275,7 +273,7 @@ func (t Tools) addStoredReverses(
 
 	for i, step := range plan.Steps {
 		if _, file, isFound := stored.find(step.Name); isFound {
-			choices := plan.getChoices()
+			choices := reverse.Choices{Values: plan.Values, AppliesDeletions: plan.AppliesDeletions}
 			choices.Older = stored.listPlannedReverses(plan.Steps[i+1:])
 			others := ops.Filter(set.Migrations, func(m planner.Migration) bool { return m.Name != step.Name })
 			set.Migrations = append(others, buildReversedMigration(file, choices))
@@ -300,10 +298,6 @@ func usesStoredReverse(r approval.Request) bool {
 		return false
 	}
 	return slices.ContainsFunc(plan.Steps, func(s plannedStep) bool { return s.ReverseOf != 0 })
-}
-
-func (m MigrationPlan) getChoices() reverse.Choices {
-	return reverse.Choices{Values: m.Values, AppliesDeletions: m.AppliesDeletions}
 }
 
 // findReverseOf returns the request that has stored the file of a step, or 0 for a file of the folder.

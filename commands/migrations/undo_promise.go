@@ -168,18 +168,15 @@ func (m migrationPreview) describeUndo() string {
 	}
 
 	reverses := m.Rehearsal.Reverses.Reverses
+	caveat := DescribeLossInCrash(m.server, "the Undo")
 	switch {
 	case slices.ContainsFunc(reverses, func(r *reverse.Reverse) bool { return r.MayExceedRows }):
-		return m.addCrashCaveat(
-			"Can be undone for a week, with the old values of up to " + reverse.FormatRowLimit() + " a statement.")
+		limit := reverse.FormatRowLimit() + " a statement."
+		return answer.JoinNonEmpty(" ", "Can be undone for a week, with the old values of up to "+limit, caveat)
 	case slices.ContainsFunc(reverses, func(r *reverse.Reverse) bool { return len(r.Tables) > 0 }):
-		return m.addCrashCaveat("Can be undone for a week, with the old values.")
+		return answer.JoinNonEmpty(" ", "Can be undone for a week, with the old values.", caveat)
 	}
 	return "Can be undone for a week."
-}
-
-func (m migrationPreview) addCrashCaveat(promise string) string {
-	return answer.JoinNonEmpty(" ", promise, DescribeLossInCrash(m.server, "the Undo"))
 }
 
 // DescribeLossInCrash says what dbbot's unlogged tables mean for a plan. It returns "" if they are logged.

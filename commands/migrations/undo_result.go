@@ -162,14 +162,11 @@ func (t Tools) addUndoCheck(
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), outcomeReadTimeout)
 	defer cancel()
-	session := t.Migrator.NewSession(request.Target.Database)
-	defer session.Close()
 
 	var object string
-	steps := ops.Map(prepared, func(s apply.PreparedStep) planner.Step { return s.Step })
-	history, reverses := stored.listReverses(steps)
+	history, reverses := stored.listReverses(ops.Map(prepared, getStep))
 	findDifference := reverse.FindRemainingDifference(history, reverses)
-	_, err := session.RunReadOnly(ctx, relation.StoreResult(&object, findDifference))
+	err := t.runReadOnly(ctx, request.Target.Database, relation.StoreResult(&object, findDifference))
 
 	section := answer.Section{ID: "undo_check", Title: "Schema"}
 	switch {
@@ -185,8 +182,7 @@ func (t Tools) addUndoCheck(
 	default:
 		section.Summary = answer.PlainText("The schema changes are taken back.")
 	}
-	outcome.AddWithSeverity(&section)
-	outcome.Short.AddWithSeverity(answer.Paragraph(section.Severity, section.Summary))
+	outcome.AddResults(&section)
 }
 
 // noteUndoneFiles lets the cards of earlier requests say what the finished down steps have done to their files.
@@ -197,7 +193,7 @@ func (t Tools) noteUndoneFiles(ctx context.Context, outcome *answer.View, undo a
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), outcomeReadTimeout)
 	defer cancel()
 
-	names := ops.Map(plan.Steps[:outcome.Result.FinishedSteps], func(s plannedStep) string { return s.Name })
+	names := plan.listNames()[:outcome.Result.FinishedSteps]
 	_, history, err := t.Migrator.ReadHistory(ctx, plan.Alias)
 	for _, steps := range groupByRequest(history.RecordedSteps) {
 		undone := ops.UndoneFiles{Request: steps[0].Request, OnlyValues: plan.KeepsHistory, IsComplete: true}
@@ -274,8 +270,7 @@ func (t Tools) readOrphanedRun(
 		return run, files.Err
 	}
 	for _, step := range plan.Steps[:finishedCount] {
-		m, _ := ops.Find(files.Set.Migrations, func(m planner.Migration) bool { return m.Name == step.Name })
-		if !m.IsReversible() {
+		if !findMigration(files.Set, step.Name).IsReversible() {
 			run.IrreversibleFile = step.Name
 			run.Reason = "dbbot was interrupted before it could store a reverse."
 		}
@@ -288,12 +283,8 @@ func (t Tools) readOrphanedRun(
 func (t Tools) recordDataUndos(
 	ctx context.Context, request approval.Request, stored storedReverses, steps []apply.PreparedStep,
 ) {
-	var names []string
-	for _, s := range steps {
-		if s.Step.Down && stored.changesOnlyRows(s) {
-			names = append(names, s.Step.Migration.Name)
-		}
-	}
+	down := ops.Filter(steps, func(s apply.PreparedStep) bool { return s.Step.Down })
+	names := ops.Map(ops.Filter(down, stored.changesOnlyRows), getName)
 	if len(names) == 0 || t.TaskRecords == nil {
 		return
 	}

@@ -50,9 +50,8 @@ func (m migrationPreview) returningValuesSection() *answer.Section {
 		}
 	}
 
-	section := answer.Section{ID: "returning_values", Title: "Values"}
 	shown := answer.TruncateLines(maxShownLosses, answer.NonEmptyLines(lines...), "and %d more, in the details")
-	return fillSection(section, shown)
+	return newSection("returning_values", "Values", ops.NoSeverity, shown...)
 }
 
 // limitToRehearsal lowers the number of updated rows to that of a rehearsal on the rows, which also meets the checks.
@@ -154,14 +153,14 @@ type undoRun struct {
 }
 
 func newUndoRun(request approval.Request, plan MigrationPlan, stored storedReverses) undoRun {
-	run := undoRun{request: request, plan: plan}
-	run.UndoRun = reverse.UndoRun{
+	return undoRun{
+		request:        request,
+		plan:           plan,
 		Request:        int64(request.ID),
 		RequestedAt:    request.RequestedAt,
 		Reverses:       stored.listPlannedReverses(plan.Steps),
 		DestroysValues: plan.DestroysValues,
 	}
-	return run
 }
 
 // observeUndo sets the observers of the generated steps. It must precede the backup.
@@ -169,9 +168,8 @@ func (t Tools) observeUndo(ctx context.Context, run *undoRun, steps []apply.Prep
 	if len(run.Reverses) == 0 {
 		return nil
 	}
-	session := t.Migrator.NewSession(run.plan.Alias)
-	defer session.Close()
-	if _, err := session.RunReadOnly(ctx, relation.StoreResult(&run.observers, run.PrepareObservers)); err != nil {
+	prepare := relation.StoreResult(&run.observers, run.PrepareObservers)
+	if err := t.runReadOnly(ctx, run.plan.Alias, prepare); err != nil {
 		return err
 	}
 
@@ -194,12 +192,10 @@ func (t Tools) listRowResults(ctx context.Context, run undoRun, finishedSteps in
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), outcomeReadTimeout)
 	defer cancel()
-	session := t.Migrator.NewSession(run.plan.Alias)
-	defer session.Close()
 
 	var outcome saved.Outcome
 	read := run.ReadOutcome(min(finished, len(run.Reverses)), run.observers)
-	if _, err := session.RunReadOnly(ctx, relation.StoreResult(&outcome, read)); err != nil {
+	if err := t.runReadOnly(ctx, run.plan.Alias, relation.StoreResult(&outcome, read)); err != nil {
 		return []*answer.Section{t.explainUnreadOutcome(run.request, err)}
 	}
 
@@ -211,7 +207,9 @@ func (t Tools) listRowResults(ctx context.Context, run undoRun, finishedSteps in
 		named.Lines = append(named.Lines, answer.PlainText("The old values stay saved for the rest of the week."))
 	}
 	returned := answer.NonEmptyLines(savedrows.DescribeReturned(outcome, savedrows.Result)...)
-	return []*answer.Section{named, fillSection(answer.Section{ID: "returned_values", Title: "Values"}, returned)}
+	const maxLines = 300 // after the summary, because a request must stay small enough to be stored
+	returned = answer.TruncateLines(1+maxLines, returned, "%d further lines are not shown.")
+	return []*answer.Section{named, newSection("returned_values", "Values", ops.NoSeverity, returned...)}
 }
 
 // listOrphanedRowResults is listRowResults after a crash.
@@ -227,8 +225,6 @@ func (t Tools) listOrphanedRowResults(
 
 func (t Tools) explainUnreadOutcome(request approval.Request, err error) *answer.Section {
 	t.logUndoError("undo: could not read which rows have not returned", request, err)
-	section := unreturnedRowsSection
-	section.Severity = ops.Warning
-	section.Summary = answer.Textf("dbbot could not check whether all rows have returned: %s", answer.ErrorText(err))
-	return &section
+	summary := answer.Textf("dbbot could not check whether all rows have returned: %s", answer.ErrorText(err))
+	return newSection(unreturnedRowsSection.ID, unreturnedRowsSection.Title, ops.Warning, summary)
 }

@@ -25,15 +25,13 @@ func chooseValues(since reverse.LaterWrites, wanted wantedSteps) (choices revers
 		return choices, err
 	}
 
+	choices.Values = map[string]string{}
 	var missing []reverse.NewRows
 	for _, count := range since.NewRows {
 		value, isTyped := findTypedValue(typed, count.Label)
-		switch {
-		case isTyped && choices.Values == nil:
-			choices.Values = map[string]string{count.Label: value}
-		case isTyped:
+		if isTyped {
 			choices.Values[count.Label] = value
-		case count.IsRequired && !count.HasDefault && !count.IsUnique && !count.IsUnknown:
+		} else if count.IsRequired && !count.HasDefault && !count.IsUnique && !count.IsUnknown {
 			missing = append(missing, count)
 		}
 	}

@@ -88,14 +88,7 @@ func (t Tools) readUndoneFiles(ctx context.Context, s DatabaseMigrations, pendin
 
 // adviseWithOtherDatabases names the databases with the same files, where a revert or an edit undoes nothing.
 func (t Tools) adviseWithOtherDatabases(target ops.Target, count int) answer.Text {
-	folder := t.Databases[target.Database].Migrations
-	var others []string
-	for _, other := range t.Targets {
-		if other != target && isSameFolder(folder, t.Databases[other.Database].Migrations) {
-			others = append(others, other.Database)
-		}
-	}
-
+	others := ops.Map(t.listOthersWithSameFolder(target), func(other ops.Target) string { return other.Database })
 	advice := answer.PlainText(AdviseOnUndone(count))
 	if len(others) == 0 {
 		return advice
@@ -186,8 +179,7 @@ func (m migrationPreview) describeRepeatedFiles() []proposal.Note {
 	}
 
 	consequence := answer.Textf("This runs %s again, unchanged.", ops.Plural(count, "it", "them"))
-	section := answer.Section{ID: "undone", Title: "Undone before", Severity: ops.Warning}
-	return proposal.ConvertSection(fillSection(section, []answer.Text{m.undone.history, consequence}))
+	return proposal.ConvertSection(newSection("undone", "Undone before", ops.Warning, m.undone.history, consequence))
 }
 
 // undoneSection is for the status. It is nil if no pending migration was undone.
@@ -195,14 +187,9 @@ func (d DatabaseMigrations) undoneSection() *answer.Section {
 	if len(d.undone.list) == 0 {
 		return nil
 	}
-	return &answer.Section{
-		ID:       "undone",
-		Title:    "Undone",
-		Severity: ops.Warning,
-		Summary:  d.undone.history,
-		Lines: answer.NonEmptyTexts(
-			d.undone.advice, d.undone.describeHowToRepeat(d.Target), d.describeWaitingFiles(d.Status.Pending)),
-	}
+	repeat := d.undone.describeHowToRepeat(d.Target)
+	lines := answer.NonEmptyTexts(d.undone.history, d.undone.advice, repeat, d.describeWaitingFiles(d.Status.Pending))
+	return newSection("undone", "Undone", ops.Warning, lines...)
 }
 
 // addAdviceAfterUndo tells in the outcome of down steps what to do about the files that the folder still has.
@@ -217,8 +204,7 @@ func (t Tools) addAdviceAfterUndo(
 
 	text := answer.Textf("dbbot does not offer %s again, and later files wait. %v",
 		ops.Plural(count, "this file", "these files"), t.adviseWithOtherDatabases(target, count))
-	outcome.AddSection(answer.Section{ID: "next_steps", Title: "Next", Summary: text})
-	outcome.Short.AddParagraph(ops.NoSeverity, text)
+	outcome.AddToBothLevels(answer.Section{ID: "next_steps", Title: "Next", Summary: text})
 }
 
 // describeReapplied says that the migrations have run again after their undo.
@@ -236,13 +222,8 @@ func (d DatabaseMigrations) reappliedSection() *answer.Section {
 	if len(reapplied) == 0 {
 		return nil
 	}
-	return &answer.Section{
-		ID:       "applied_again",
-		Title:    "Applied again",
-		Severity: ops.Warning,
-		Summary:  answer.PlainText(describeReapplied(reapplied)),
-		Lines:    answer.NonEmptyLines(reappliedAdvice),
-	}
+	lines := answer.NonEmptyLines(describeReapplied(reapplied), reappliedAdvice)
+	return newSection("applied_again", "Applied again", ops.Warning, lines...)
 }
 
 func formatReappliedTitle(count int, database string) string {

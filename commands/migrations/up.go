@@ -105,7 +105,6 @@ func RepeatsFiles(r, earlier approval.Request) bool {
 		left = left[i:]
 	}
 
-	sums := ops.Map(plan.Steps, func(s plannedStep) string { return s.Sum })
-	isMissing := func(s plannedStep) bool { return !slices.Contains(sums, s.Sum) }
-	return len(left) > 0 && !slices.ContainsFunc(left, isMissing)
+	getSum := func(s plannedStep) string { return s.Sum }
+	return len(left) > 0 && len(ops.Subtract(ops.Map(left, getSum), ops.Map(plan.Steps, getSum))) == 0
 }

@@ -24,7 +24,10 @@ func (t Tools) addWaitingReleases(ctx context.Context, outcome *answer.View, tar
 	for _, app := range apps {
 		section, isFound, err := t.readWaitingRelease(ctx, app, branch)
 		if err != nil {
-			section = newUncheckedReleaseSection(app, err)
+			question := "Not checked: whether a release of " + answer.ShortName(app.Name) + " still waits."
+			summary := answer.PlainText(answer.JoinNonEmpty(" ", question, ops.ErrorMessage(err, "")))
+			section = answer.Section{ID: "release", Title: "Release", Summary: summary}
+			section.Buttons = []answer.Button{command.CallButton(command.DeployListInfo.AppCall(app.Name))}
 		} else if !isFound {
 			continue
 		}
@@ -63,18 +66,4 @@ func (t Tools) readWaitingRelease(
 		return section, false, reading.Err
 	}
 	return section, !release.Decide(reading.Facts).IsHeld(), nil
-}
-
-func newUncheckedReleaseSection(app command.App, err error) answer.Section {
-	summary := "Not checked: whether a release of " + answer.ShortName(app.Name) + " still waits."
-	if reason := ops.ErrorMessage(err, ""); reason != "" {
-		summary += " " + reason
-	}
-
-	return answer.Section{
-		ID:      "release",
-		Title:   "Release",
-		Summary: answer.PlainText(summary),
-		Buttons: []answer.Button{command.CallButton(command.DeployListInfo.AppCall(app.Name))},
-	}
 }

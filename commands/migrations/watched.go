@@ -127,9 +127,8 @@ func (d DatabaseMigrations) buildWatchedHistorySection() *answer.Section {
 		return nil
 	}
 
-	section := &answer.Section{
-		ID: "watched_history", Title: "History", Summary: answer.TruncatedLiteralNames(names, maxShownObjects),
-	}
+	summary := answer.TruncatedLiteralNames(names, maxShownObjects)
+	section := newSection("watched_history", "History", ops.NoSeverity, summary)
 	if changes := d.watched.Changes; len(changes) > 0 {
 		last := changes[len(changes)-1]
 		line := answer.Textf("Last change: %s, seen %v.", last.Describe(), answer.MomentSpan(last.SeenAt))

@@ -47,11 +47,15 @@ func (m migrationPreview) describeWayBack() proposal.WayBack {
 func (m migrationPreview) describeCopy() (_ ops.Severity, sentences string) {
 	b := m.backup
 	onlyBackup := m.nameBackupAsWayBack() + " this"
+	hasPoint := plannedPointOf(b.restorePoint) != nil
 	switch {
 	case b.rule.Backup == policy.BeforeMigration:
-		copies := b.announceBackup() + b.announceFurtherPoint()
+		copies := b.announceBackup()
+		if hasPoint {
+			copies += " It also creates a restore point at " + b.restorePoint.Past.Service + "."
+		}
 		return ops.NoSeverity, m.describeOverwrites() + copies + m.describeRecoveryGap()
-	case plannedPointOf(b.restorePoint) != nil:
+	case hasPoint:
 		point := "dbbot first creates a restore point at " + b.restorePoint.Past.Service + "."
 		return ops.NoSeverity, m.describeOverwrites() + point + m.describeRecoveryGap()
 	case !m.Harms.NeedsBackup() && m.mayOverwrite && !m.hasProvedReverse(): // the change may be intended
@@ -106,44 +110,49 @@ func (m migrationPreview) describeMissingCopy() proposal.Note {
 
 // describeBackups returns the details about the restore point, the newest backup and additional approvals.
 func (m migrationPreview) describeBackups() (details []proposal.Note) {
-	add := func(s *answer.Section) {
-		if s != nil {
-			lines := append([]answer.Text{s.Summary}, s.Lines...)
-			details = append(details, proposal.NewDetails(ops.Topic{ID: s.ID, Title: s.Title}, s.Severity, lines...)...)
-		}
-	}
-
 	losing := m.listStepsThatLoseData()
-	point := restorePointSection(m.backup.restorePoint, losing)
-	if m.hasProvedReverse() || m.backup.rule.Backup == policy.BeforeMigration {
-		point = restorePointSection(m.backup.restorePoint, nil)
-	}
-	add(point)
-	if point != nil {
+	if plannedPointOf(m.backup.restorePoint) != nil {
+		details = m.describeRestorePoint(losing)
 		losing = nil // the restore point undoes them
 	}
 	if m.backup.localCopyErr == nil {
-		add(m.backup.section(losing, m.nameBackupAsWayBack()))
+		level, lines := m.backup.describeNewest(losing, m.nameBackupAsWayBack())
+		details = append(details, proposal.NewDetails(backupTopic, level, lines...)...)
 	}
 
 	if usual := m.backup.rule.Approve; m.Harms.NeedsMoreApprovals() && usual.ForSeverity(true) != usual {
 		const format = "dbbot found severe problems, so %d must approve, not %d"
 		summary := answer.Textf(format, usual.ForSeverity(true).Count, usual.Count)
-		add(&answer.Section{ID: "more_approvals", Title: "More approvals", Severity: ops.Critical, Summary: summary})
+		topic := ops.Topic{ID: "more_approvals", Title: "More approvals"}
+		details = append(details, proposal.NewDetails(topic, ops.Critical, summary)...)
 	}
 	return details
 }
 
+// describeRestorePoint is about the one that the provider will create before the migration.
+func (m migrationPreview) describeRestorePoint(irreversible []string) []proposal.Note {
+	past := m.backup.restorePoint.Past
+	kind := "a snapshot of "
+	if past.NewPointKind == restorepoint.TimePoint {
+		kind = "a point in time of "
+	}
+
+	lines := answer.NonEmptyLines(
+		kind+past.Scope+" at "+past.Service+", created first",
+		"If that fails, nothing is run. Afterwards you can view or restore the earlier data.")
+	if len(irreversible) > 0 && !m.hasProvedReverse() && m.backup.rule.Backup != policy.BeforeMigration {
+		lines = append(lines, answer.PlainText("Only this can undo "+answer.JoinNames(irreversible)+"."))
+	}
+	return proposal.NewDetails(restorePointTopic, ops.OK, lines...)
+}
+
 // listStepsThatLoseData returns the migrations whose data no down migration brings back. A file that dbbot could not
 // analyse may lose data, so it counts unless it has a down migration.
-func (m migrationPreview) listStepsThatLoseData() (names []string) {
-	for _, s := range m.steps {
-		name := s.Step.Migration.Name
-		if (s.Script.ParseError != "" && lacksDownFile(s)) || m.Harms.OfFile(name).NeedsBackup() {
-			names = append(names, name)
-		}
+func (m migrationPreview) listStepsThatLoseData() []string {
+	losesData := func(s apply.PreparedStep) bool {
+		return (s.Script.ParseError != "" && lacksDownFile(s)) || m.Harms.OfFile(getName(s)).NeedsBackup()
 	}
-	return names
+	return ops.Map(ops.Filter(m.steps, losesData), getName)
 }
 
 func lacksDownFile(s apply.PreparedStep) bool {
@@ -200,14 +209,6 @@ func (b backupRequirement) announceBackup() string {
 	return "dbbot first takes a backup."
 }
 
-// announceFurtherPoint returns a sentence to append if dbbot also creates a restore point.
-func (b backupRequirement) announceFurtherPoint() string {
-	if plannedPointOf(b.restorePoint) == nil {
-		return ""
-	}
-	return " It also creates a restore point at " + b.restorePoint.Past.Service + "."
-}
-
 // describeRecoveryGap returns a sentence to append if the plan destroys data. The application can write until it runs.
 func (m migrationPreview) describeRecoveryGap() string {
 	if !m.needsBackup() || m.hasProvedReverse() {
@@ -216,79 +217,55 @@ func (m migrationPreview) describeRecoveryGap() string {
 	return " Affected values written after it are lost."
 }
 
-// section describes the newest backup. irreversible are the migrations that only a backup can undo. The result is nil
-// if there is neither a backup store nor such a migration.
-func (b backupRequirement) section(irreversible []string, onlyBackup string) *answer.Section {
-	s := &answer.Section{ID: "backup", Title: "Backup"}
+// describeNewest describes the newest backup. irreversible are the migrations that only a backup can undo. There are no
+// lines if there is neither a backup store nor such a migration.
+func (b backupRequirement) describeNewest(irreversible []string, onlyBackup string) (ops.Severity, []answer.Text) {
+	var level ops.Severity
+	var summary answer.Text
 	switch {
 	case b.storeError != nil:
-		s.Severity = ops.Unknown
-		s.Summary = answer.PlainText("the backup store could not be read: " + answer.ErrorText(b.storeError))
+		level = ops.Unknown
+		summary = answer.PlainText("the backup store could not be read: " + answer.ErrorText(b.storeError))
 	case b.usesLocalFolder():
-		s.Summary = answer.PlainText("No backup store is configured, so the backup stays for 35 days if there is room.")
+		summary = answer.PlainText("No backup store is configured, so the backup stays for 35 days if there is room.")
 	case !b.hasStore && len(irreversible) == 0:
-		return nil
+		return level, nil
 	case !b.hasStore:
-		s.Summary = answer.PlainText("none: no backup store is configured")
-		s.Severity = ops.Warning
+		summary = answer.PlainText("none: no backup store is configured")
+		level = ops.Warning
 	default:
-		s.Summary, s.Severity = backups.DescribeNewestVerified(b.newestVerified, b.rule.RequireBackup, b.now)
+		summary, level = backups.DescribeNewestVerified(b.newestVerified, b.rule.RequireBackup, b.now)
 	}
+	lines := []answer.Text{summary}
 	if b.rule.Backup == policy.BeforeMigration {
 		if b.newestVerified == nil && b.storeError == nil {
-			s.Severity = ops.NoSeverity
+			level = ops.NoSeverity
 		}
-		s.Lines = append(s.Lines, answer.PlainText("If the backup before the run fails, nothing is run."))
+		lines = append(lines, answer.PlainText("If the backup before the run fails, nothing is run."))
 	}
 	if len(irreversible) == 0 {
 		isRequired := (b.rule.Backup == policy.BeforeMigration && !b.isOnlyForLoss) || b.rule.RequireBackup > 0
-		if !isRequired && s.Severity > ops.OK { // the state of the backups is no risk of this plan
-			s.Severity = ops.NoSeverity
+		if !isRequired && level > ops.OK { // the state of the backups is no risk of this plan
+			level = ops.NoSeverity
 		}
-		return s
+		return level, lines
 	}
 	onlyBackupUndoes := onlyBackup + " " + answer.JoinNames(irreversible) + ": "
 	switch {
 	case b.rule.Backup == policy.BeforeMigration:
-		s.Lines = append(s.Lines, answer.PlainText(onlyBackupUndoes+"the one that dbbot takes first."))
+		lines = append(lines, answer.PlainText(onlyBackupUndoes+"the one that dbbot takes first."))
 	case len(b.lackedTables) > 0:
-		s.Severity = ops.Critical
-		s.Lines = append(s.Lines, answer.Textf("%s %s. %s",
-			onlyBackup, answer.JoinNames(irreversible), b.describeLackedRows()))
+		level = ops.Critical
+		names := answer.JoinNames(irreversible)
+		lines = append(lines, answer.Textf("%s %s. %s", onlyBackup, names, b.describeLackedRows()))
 	case b.newestVerified != nil:
 		id := command.QuoteArg(string(b.newestVerified.ID))
 		restore := answer.LiteralSpan("/db restore " + id + " over " + command.QuoteArg(b.database))
 		const format = "%s%v. All changes since the backup are lost."
-		s.Lines = append(s.Lines, answer.Textf(format, onlyBackupUndoes, restore))
+		lines = append(lines, answer.Textf(format, onlyBackupUndoes, restore))
 	case b.hasStore && b.storeError == nil:
 		backupNow := answer.LiteralSpan("/db backup now " + command.QuoteArg(b.database))
-		s.Lines = append(s.Lines, answer.Textf("%stake one with %v.", onlyBackupUndoes, backupNow))
+		lines = append(lines, answer.Textf("%stake one with %v.", onlyBackupUndoes, backupNow))
 	}
-	return s
-}
-
-// restorePointSection describes the restore point that the provider will create before the migration. It returns nil if
-// there will be none.
-func restorePointSection(p backups.ProviderBackups, irreversible []string) *answer.Section {
-	if p.Past.NewPointKind == restorepoint.NoPoint {
-		return nil
-	}
-
-	kind := "a snapshot of "
-	if p.Past.NewPointKind == restorepoint.TimePoint {
-		kind = "a point in time of "
-	}
-
-	lines := answer.NonEmptyLines("If that fails, nothing is run. Afterwards you can view or restore the earlier data.")
-	if len(irreversible) > 0 {
-		lines = append(lines, answer.PlainText("Only this can undo "+answer.JoinNames(irreversible)+"."))
-	}
-
-	return &answer.Section{
-		ID:       "restore_point",
-		Title:    "Restore point",
-		Severity: ops.OK,
-		Summary:  answer.PlainText(kind + p.Past.Scope + " at " + p.Past.Service + ", created first"),
-		Lines:    lines,
-	}
+	return level, lines
 }

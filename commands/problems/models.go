@@ -34,7 +34,7 @@ func (t Tools) findMissingMigration(records Records, now Reading) []problem.Prob
 		Database: name,
 		Kind:     problem.MigrationMissing,
 		Title:    migrations.FormatMissingTitle(name, gap.Missing),
-		Summary:  migrations.ModelCheck{Missing: gap.Missing}.DescribeProblem(),
+		Summary:  migrations.DescribeModelProblem(release.ModelCheck{Missing: gap.Missing}),
 		Fix:      migrations.MissingMigrationFix,
 	}
 	if gap.IsOutdated {

@@ -76,7 +76,7 @@ func (t Tools) ReadSchemaHistory(ctx context.Context, target ops.Target) (s Sche
 	s.undoable = t.readUndoableRequests(ctx, s)
 	files := ops.IndexBy(s.migrations.Set.Migrations, func(m planner.Migration) string { return m.Name })
 	if s.migrations.Set.Tool.Definition().StoresTimes {
-		for _, row := range s.migrations.HistoryRows {
+		for _, row := range s.migrations.Status.HistoryRows() {
 			if row.Finished != nil && row.RolledBack == nil {
 				s.Applied = append(s.Applied, appliedFile{Name: row.Name, File: files[row.Name].Up, EndedAt: *row.Finished})
 			}

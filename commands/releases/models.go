@@ -42,14 +42,15 @@ func (t Tools) CheckMergedModels(ctx context.Context, target ops.Target) (notice
 	}
 	base, head := last.IdempotencyKey, branch.Set.Commit
 	check := t.checkModelsOfBranch(ctx, target, branch.Set, cmp.Or(base, head.ID))
-	models := migrations.ModelCheck(check.Models)
+	models := check.Models
 	if check.Err != nil || !check.HasRun && models.UncheckedReason != "" {
 		return notice, check.Err // the database gives the answer after the migrations
 	}
 
-	problem, change := models.DescribeProblem(), models.Change
+	problem := migrations.DescribeModelProblem(models)
+	change := models.Change
 	hasNewModels := base == "" || !slices.Equal(change.Before, change.After)
-	isBaseUnreadable := problem != "" && change.After != nil && !models.AddsColumns()
+	isBaseUnreadable := problem != "" && change.After != nil && !migrations.AddsColumns(models)
 	isComplete := problem == "" && check.HasRun && change.After != nil
 	if isComplete && hasNewModels || isBaseUnreadable {
 		base = head.ID
@@ -97,7 +98,7 @@ func (t Tools) areModelsReleased(ctx context.Context, target ops.Target, set pla
 
 	return !slices.ContainsFunc(commits, func(released string) bool {
 		check := t.checkModelsOfBranch(ctx, target, set, released)
-		return check.Err != nil || migrations.ModelCheck(check.Models).DescribeProblem() != ""
+		return check.Err != nil || migrations.DescribeModelProblem(check.Models) != ""
 	})
 }
 
@@ -137,8 +138,8 @@ func (t Tools) checkModelsOfBranch(
 	ctx context.Context, target ops.Target, set planner.MigrationSet, base string,
 ) release.Reading {
 	change, err := t.Migrations.ReadModelChange(ctx, target, set, base)
-	if err != nil || !change.AddsColumns() {
-		return release.Reading{HasRun: true, Models: release.ModelCheck(change), Err: err}
+	if err != nil || !migrations.AddsColumns(change) {
+		return release.Reading{HasRun: true, Models: change, Err: err}
 	}
 
 	reader := t.newReader(target)
@@ -159,9 +160,10 @@ func (t Tools) checkModelsOfBranch(
 }
 
 func (t Tools) modelProblemView(
-	target ops.Target, head planner.Commit, check migrations.ModelCheck, isReleased bool,
+	target ops.Target, head planner.Commit, check release.ModelCheck, isReleased bool,
 ) answer.View {
-	name, problem := answer.ShortName(target.Database), answer.PlainText(check.DescribeProblem())
+	name := answer.ShortName(target.Database)
+	problem := answer.PlainText(migrations.DescribeModelProblem(check))
 	if len(check.Missing) == 0 {
 		return newNotice(target, ops.Unknown, "The models of "+name+" were not checked",
 			answer.Textf("%v No release waits because of this.", problem))

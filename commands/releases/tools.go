@@ -33,5 +33,5 @@ type MigrationReader interface {
 	NewReleaseReader(target ops.Target) *release.Reader
 	ReadModelChange(
 		ctx context.Context, target ops.Target, set planner.MigrationSet, base string,
-	) (migrations.ModelCheck, error)
+	) (release.ModelCheck, error)
 }

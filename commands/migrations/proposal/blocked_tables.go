@@ -173,13 +173,6 @@ func listBlockedTables(r review.Result, step, first, end int) (tables []blockedT
 	return tables
 }
 
-func describePosition(r review.Result, step int, statement script.Statement) string {
-	if len(r.TracedSteps) == 1 {
-		return fmt.Sprintf("line %d", statement.Line)
-	}
-	return fmt.Sprintf("line %d of %s", statement.Line, answer.ShortName(r.TracedSteps[step].Step.Migration.Name))
-}
-
 // warnsOfTableLock is false for locks on rows, and for a session that the run would wait for.
 func warnsOfTableLock(r review.Result, h harm.Harm) bool {
 	f := h.Finding
@@ -209,4 +202,11 @@ func warnsOfLock(f lint.Finding) bool {
 // hasDuration reports whether the harm of a finding depends on how long its statement takes.
 func hasDuration(f lint.Finding) bool {
 	return f.IsAboutLock && f.Statement >= 0 && !f.PredictsRefusal()
+}
+
+func describePosition(r review.Result, step int, statement script.Statement) string {
+	if len(r.TracedSteps) == 1 {
+		return fmt.Sprintf("line %d", statement.Line)
+	}
+	return fmt.Sprintf("line %d of %s", statement.Line, answer.ShortName(getName(r.TracedSteps[step])))
 }

@@ -42,11 +42,7 @@ func nameChangedDefinitions(r review.Result) answer.Text {
 			sentences = append(sentences, answer.Capitalize(string(action))+": "+ops.JoinNames(names, len(names))+".")
 		}
 	}
-
-	if len(sentences) == 0 {
-		return nil
-	}
-	return answer.PlainText(strings.Join(sentences, " "))
+	return answer.Textf("%s", strings.Join(sentences, " "))
 }
 
 func nameDefinition(c definition.Change) string {

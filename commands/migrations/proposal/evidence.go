@@ -163,11 +163,9 @@ func listUncheckedValues(r review.Result) (gaps []Note) {
 	const maxRisksOnCard = 3
 	unproven := ops.Filter(r.Harms, func(h harm.Harm) bool { return h.Detector == harm.Restrictions && !h.IsWarning() })
 	var stated []compare.Object
-	for i, h := range unproven {
-		if i < maxRisksOnCard {
-			add(answer.PlainText(h.Finding.Message))
-			stated = append(stated, h.Object)
-		}
+	for _, h := range unproven[:min(len(unproven), maxRisksOnCard)] {
+		add(answer.PlainText(h.Finding.Message))
+		stated = append(stated, h.Object)
 	}
 	if more := len(unproven) - maxRisksOnCard; more > 0 {
 		add(answer.Textf("The plan has %s like these.", ops.FormatCount(more, "more rule")))
@@ -225,17 +223,10 @@ func describeLiveStatementGap(r review.Result) string {
 
 // describeUncheckedStatement names the first cast or write that was neither counted nor tried on rows, or returns "".
 func describeUncheckedStatement(r review.Result) string {
-	for i, step := range r.TracedSteps {
-		statement, found := r.FindUncheckedStatement(i)
-		if !found {
-			continue
+	for step := range r.TracedSteps {
+		if statement, found := r.FindUncheckedStatement(step); found {
+			return "the " + statement.Tag + " in " + describePosition(r, step, statement)
 		}
-
-		subject := fmt.Sprintf("the %s in line %d", statement.Tag, statement.Line)
-		if len(r.TracedSteps) > 1 {
-			subject += " of " + answer.ShortName(step.Step.Migration.Name)
-		}
-		return subject
 	}
 	return ""
 }

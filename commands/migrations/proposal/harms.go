@@ -113,15 +113,18 @@ func describeHarm(r review.Result, h harm.Harm) Note {
 		note.Advice = answer.NonEmptyLines(f.Why)
 		note.Subject = formatRowLocksSubject(h)
 	case h.Kind == harm.Other, h.Kind == harm.BreaksQueries: // its own words state the consequence
-		note.Sentence = answer.PlainText(answer.JoinNonEmpty(" ", f.Message, f.Why) + describeAllowance(f))
+		note.Sentence = DescribeWithReason(f)
 	default:
 		note.Label = nameConsequence(h)
 		note.Sentence = describeFinding(f)
 		note.Advice = answer.NonEmptyLines(f.Why)
 	}
 
-	if f.Effect != "" {
-		note.Details = describeEffectSQL(f)
+	if f.Effect != "" { // it has a section of its own, with the old and the new rule, and its repair
+		note.Details = describeOldAndNewSQL(f)
+		if f.SaferSQL != "" {
+			note.Details = append(note.Details, answer.Figure("Add", formatCondition(f.SaferSQL)))
+		}
 	}
 
 	hasSameSubject := func(other harm.Harm) bool { return other.Subject == h.Subject }
@@ -248,13 +251,9 @@ func describeFailure(steps []lint.ParsedStep, f *rehearse.Failure) Note {
 	return Note{Topic: topic, Level: ops.Critical, Label: label, Sentence: sentence, Advice: advice}
 }
 
-// ListFileWarnings is for a review without a database, whose reader gets no plan.
-func ListFileWarnings(r review.Result) []Harm {
-	return NewHarms(ops.Map(r.Harms.OfDetector(harm.Linter).ListWarnings(), func(h harm.Harm) Note {
-		f := h.Finding
-		sentence := answer.JoinNonEmpty(" ", f.Message, f.Why) + describeAllowance(f)
-		return Note{Topic: RisksTopic, Level: h.Level, Sentence: answer.PlainText(sentence)}
-	})...)
+// DescribeWithReason states a finding together with its consequence.
+func DescribeWithReason(f lint.Finding) answer.Text {
+	return answer.PlainText(answer.JoinNonEmpty(" ", f.Message, f.Why) + describeAllowance(f))
 }
 
 // maxJoinedNames keeps a sentence within the limits of a message.
@@ -286,8 +285,7 @@ func joinSimilarHarms(harms harm.List) (joined harm.List) {
 		}
 
 		first := &joined[position].Finding
-		isNew := func(name string) bool { return !slices.Contains(first.Plural.Names, name) }
-		newNames := ops.Filter(plural.Names, isNew)
+		newNames := ops.Subtract(plural.Names, first.Plural.Names)
 		if names := slices.Concat(first.Plural.Names, newNames); len(newNames) > 0 {
 			first.Plural.Names = names
 			first.Message = plural.Opening + " " + joinAll(names, "and") + "."
@@ -325,14 +323,6 @@ func describeAccessFailures(h harm.Harm) answer.Text {
 	}
 	reason := wording.FormatServerError(first.Error.Message, first.Error.Code)
 	return answer.Textf("%s cannot %s %v: %s.", who, verb, where, reason)
-}
-
-// describeEffectSQL shows the old and the new rule of a finding with a section of its own, and its repair.
-func describeEffectSQL(f lint.Finding) []answer.Text {
-	if f.Effect != "" && f.SaferSQL != "" {
-		return append(describeOldAndNewSQL(f), answer.Figure("Add", formatCondition(f.SaferSQL)))
-	}
-	return describeOldAndNewSQL(f)
 }
 
 func describeOldAndNewSQL(f lint.Finding) (lines []answer.Text) {

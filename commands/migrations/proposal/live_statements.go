@@ -162,15 +162,12 @@ func describeEarlierStatements(statements []compare.LiveStatement) answer.Text {
 		usage = answer.Textf("%v, no call since %v", usage, answer.MomentSpan(slices.MaxFunc(times, time.Time.Compare)))
 	}
 
-	reason := wording.FormatServerError(s.Error.Message, s.Error.Code)
-	return answer.Textf("%v%s (%v) would fail: %s.", statementSpan(s), countOthers(statements), usage, reason)
-}
-
-func countOthers(statements []compare.LiveStatement) string {
-	if len(statements) == 1 {
-		return ""
+	others := ""
+	if len(statements) > 1 {
+		others = " and " + ops.FormatCount(len(statements)-1, "other")
 	}
-	return " and " + ops.FormatCount(len(statements)-1, "other")
+	reason := wording.FormatServerError(s.Error.Message, s.Error.Code)
+	return answer.Textf("%v%s (%v) would fail: %s.", statementSpan(s), others, usage, reason)
 }
 
 func describeRetypedStatement(s compare.LiveStatement) answer.Text {

@@ -21,7 +21,8 @@ import (
 // describeLocks lists the statements that block other sessions, with the size and use of each table. Statements that
 // block nobody are only counted, like those that block only empty tables.
 func describeLocks(r review.Result, step int) (lines []answer.Text) {
-	nonBlocking, sizeShown := 0, map[string]bool{}
+	nonBlocking := 0
+	sizeShown := map[string]bool{}
 	hasEmptyTables := false
 	for i, statement := range r.TracedSteps[step].Script.Statements {
 		if i < r.TracedSteps[step].Step.AppliedStatements { // already applied, and not run again
@@ -50,14 +51,17 @@ func describeLocks(r review.Result, step int) (lines []answer.Text) {
 				effect += formatSizeAndUse(r, lock.Relation)
 				sizeShown[lock.Relation] = true
 			}
-			lines = append(lines, answer.Text{{Text: fmt.Sprintf("Line %d, ", statement.Line)}, answer.LiteralSpan(statement.Tag), {Text: ": " + effect}})
+			tag := answer.LiteralSpan(statement.Tag)
+			lines = append(lines, answer.Textf("Line %d, %v: %s", statement.Line, tag, effect))
 		}
 		if blocking == 0 {
 			nonBlocking++
 		} else if w := r.WorkByStep[step][i]; !w.IsMeasured && !w.MayTakeLonger && w.Duration >= time.Second {
 			lines = append(lines, answer.Textf("That takes %s.", wording.FormatApproximateDuration(w.Duration)))
 		}
-		lines = append(lines, describeRehearsedTime(r, step, i)...)
+		if s, _ := r.Rehearsal.StatementAt(step, i); r.Rehearsal.Copy.HasRows() && s.Took >= minNotableDuration {
+			lines = append(lines, answer.Textf("It took %s on a copy of the rows.", ops.Duration(s.Took)))
+		}
 	}
 
 	blocked := "nothing"
@@ -123,19 +127,15 @@ func formatSizeAndUse(r review.Result, key string) string {
 	if !known {
 		return ""
 	}
-	return " (" + t.Size() + describeTableUse(t) + ")"
-}
 
-func describeTableUse(t schema.Table) string {
-	use := ""
+	facts := t.Size()
 	if rate := t.ScansPerSecond + t.WritesPerSecond; rate >= 1 {
-		use += fmt.Sprintf(", used %.0f times a second", rate)
+		facts += fmt.Sprintf(", used %.0f times a second", rate)
 	}
 	if t.LongestTransaction > 0 {
-		use += ", a transaction has used it for " + ops.Duration(t.LongestTransaction).String()
+		facts += ", a transaction has used it for " + ops.Duration(t.LongestTransaction).String()
 	}
-
-	return use
+	return " (" + facts + ")"
 }
 
 // describeWholeFile shows the locks of a file that could only be traced as a whole, and why a file was not rehearsed.
@@ -165,16 +165,6 @@ func describeWholeFile(r review.Result, step int) []answer.Text {
 
 // minNotableDuration is the shortest duration of a statement that is shown.
 const minNotableDuration = 100 * time.Millisecond
-
-// describeRehearsedTime says how long a statement took in the rehearsal. It says nothing if the scratch database had no
-// rows.
-func describeRehearsedTime(r review.Result, step, statement int) []answer.Text {
-	s, _ := r.Rehearsal.StatementAt(step, statement)
-	if !r.Rehearsal.Copy.HasRows() || s.Took < minNotableDuration {
-		return nil
-	}
-	return []answer.Text{answer.Textf("It took %s on a copy of the rows.", ops.Duration(s.Took))}
-}
 
 // listHolders returns each session once that people can end.
 func listHolders(findings []lint.Finding) (holders []Holder) {

@@ -78,7 +78,7 @@ func joinParts(p proposal.Proposal, reader Reader, sql []answer.Part) *answer.Vi
 	short.NotChecked = p.Missing
 	short.PastTitle = p.Titles.Past
 
-	short.AddSections(BuildHarms(p, reader)...)
+	short.AddSections(buildHarms(p, reader)...)
 	short.SetForecast(answer.FormatForecast(short.Parts))
 	addChanges(short, p, reader)
 	short.Parts = append(short.Parts, sql...)
@@ -109,8 +109,8 @@ func ListRefusals(p proposal.Proposal) []answer.Text {
 	return ops.Map(p.Refusals, format)
 }
 
-// BuildHarms returns the paragraphs for all harms. A message keeps each of them, however many there are.
-func BuildHarms(p proposal.Proposal, reader Reader) []*answer.Section {
+// buildHarms returns the paragraphs for all harms. A message keeps each of them, however many there are.
+func buildHarms(p proposal.Proposal, reader Reader) []*answer.Section {
 	harms := slices.Clone(p.Harms)
 	if i := slices.IndexFunc(harms, func(h proposal.Harm) bool { return h.IsHeld }); i >= 0 {
 		harms[i].Buttons = ListHolderButtons(p, reader.Asker)
@@ -139,7 +139,10 @@ func buildParagraphs(notes []proposal.Harm, reader Reader) (paragraphs []*answer
 		}
 
 		if len(note.Sentence) > 0 {
-			sentence := labelSentence(note.Note, previous.Label)
+			sentence := note.Sentence
+			if note.Label != "" && note.Label != previous.Label { // the line above may have the label already
+				sentence = answer.Figure(note.Label+":", sentence)
+			}
 			isSameKind := note.Topic == previous.Topic && note.Level == previous.Level &&
 				note.Subject == previous.Subject
 			if isSameKind && len(last.Lines)+len(lines)+2 <= maxParagraphLines {
@@ -160,34 +163,19 @@ func buildParagraphs(notes []proposal.Harm, reader Reader) (paragraphs []*answer
 	return paragraphs
 }
 
-// labelSentence does not repeat the label of the line above.
-func labelSentence(note proposal.Note, previousLabel string) answer.Text {
-	if note.Label == "" || note.Label == previousLabel {
-		return note.Sentence
-	}
-	return answer.Figure(note.Label+":", note.Sentence)
-}
-
 func addChanges(short *answer.View, p proposal.Proposal, reader Reader) {
 	if reader.IsOnPullRequest {
 		short.AddParagraph(ops.NoSeverity, p.Changes.Definitions)
 	} else {
-		addIntent(short, p)
+		if intent := p.Titles.Intent; intent != "" {
+			quote := short.AddParagraph(ops.NoSeverity, answer.Textf("Latest commit: %s", answer.InCurlyQuotes(intent)))
+			quote.ID = requests.CommitSectionID
+			quote.Subject = intent
+		}
 		rows := answer.TruncateLines(maxTablesOnCard, p.Changes.Rows, "and %d more tables")
 		short.AddParagraph(ops.NoSeverity, rows...).Subject = proposal.ChangedRowsSubject
 	}
 	short.AddSections(BuildParagraphs(p.Changes.Notes, reader)...)
-}
-
-// addIntent quotes the subject of the branch's newest commit.
-func addIntent(short *answer.View, p proposal.Proposal) {
-	if p.Titles.Intent == "" {
-		return
-	}
-	text := answer.Textf("Latest commit: %s", answer.InCurlyQuotes(p.Titles.Intent))
-	quote := short.AddParagraph(ops.NoSeverity, text)
-	quote.ID = requests.CommitSectionID
-	quote.Subject = p.Titles.Intent
 }
 
 // joinSQL returns the SQL of all files. If there are several, a comment with its name precedes each.
@@ -265,7 +253,7 @@ func AddStatement(view *answer.View, p proposal.Proposal, sql string) {
 	view.Parts = append(view.Parts, planWriter{}.listSections(p.WayBack.Notes, func(ops.Topic) bool { return true })...)
 	view.AddCode("What runs", sql)
 
-	view.Short.AddWithSeverity(BuildHarms(p, OnCard)...)
+	view.Short.AddWithSeverity(buildHarms(p, OnCard)...)
 	wording.AddReadableSQL(view.Short, sql)
 	view.Short.AddWithSeverity(BuildParagraphs(p.WayBack.Notes, OnCard)...)
 
@@ -279,12 +267,7 @@ func AddStatement(view *answer.View, p proposal.Proposal, sql string) {
 func BuildMeasurement(m proposal.Measurement) []answer.Section {
 	trial := buildMeasuredSection(m.Trial)
 	trial.Title = m.Trial.Topic.Title
-
-	sections := []answer.Section{trial}
-	for _, fact := range m.Facts {
-		sections = append(sections, buildMeasuredSection(fact))
-	}
-	return sections
+	return append([]answer.Section{trial}, ops.Map(m.Facts, buildMeasuredSection)...)
 }
 
 func buildMeasuredSection(h proposal.Harm) answer.Section {
