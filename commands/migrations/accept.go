@@ -64,8 +64,9 @@ func newScopedAcceptCall(database, scope string) ops.CommandCall {
 	return call
 }
 
-func formatAcceptCommand(target ops.Target, scope string) ops.Span {
-	return answer.LiteralSpan("/db " + command.FormatCall(newScopedAcceptCall(target.Database, scope)))
+// formatCommand returns the line that people can type.
+func formatCommand(call ops.CommandCall) ops.Span {
+	return answer.LiteralSpan("/db " + command.FormatCall(call))
 }
 
 // differences are the things that people can accept, by the message that shows them.

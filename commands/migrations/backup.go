@@ -32,7 +32,11 @@ func (t Tools) readBackupRequirement(ctx context.Context, target ops.Target, ris
 	ctx, cancel := context.WithTimeout(ctx, optionalReadTimeout)
 	defer cancel()
 	ops.RunParallel(
-		func() { b.restorePoint = t.previewRestorePointOrRequireBackup(ctx, target, &b.rule) },
+		func() {
+			if b.rule.RestorePoint == policy.BeforeMigration {
+				b.previewRestorePoint(t.Backups.ReadProviderBackups(ctx, target))
+			}
+		},
 		func() {
 			b.newestVerified, b.hasStore, b.storeError = t.RequiredBackups.NewestVerified(ctx, target.Database)
 		})
@@ -105,19 +109,14 @@ func (b backupRequirement) checkFulfilled() error {
 	return nil
 }
 
-// previewRestorePointOrRequireBackup asks the provider which restore point it would create. If the provider can create none, previewRestorePointOrRequireBackup
-// changes the rule, so that dbbot takes a backup instead.
-func (t Tools) previewRestorePointOrRequireBackup(ctx context.Context, target ops.Target, rule *policy.Rule) (p backups.ProviderBackups) {
-	if rule.RestorePoint != policy.BeforeMigration {
-		return p
+// previewRestorePoint requires a backup instead if the provider, which may be nil, can create none.
+func (b *backupRequirement) previewRestorePoint(provider *backups.ProviderBackups) {
+	if provider != nil {
+		b.restorePoint = *provider
 	}
-	if provider := t.Backups.ReadProviderBackups(ctx, target); provider != nil {
-		p = *provider
+	if b.restorePoint.Fault == nil && plannedPointOf(b.restorePoint) == nil {
+		b.rule.Backup = policy.BeforeMigration
 	}
-	if p.Fault == nil && p.Past.NewPointKind == restorepoint.NoPoint {
-		rule.Backup = policy.BeforeMigration
-	}
-	return p
 }
 
 func plannedPointOf(p backups.ProviderBackups) *plannedRestorePoint {
@@ -240,8 +239,8 @@ func (r recoveryPoint) addRecoverySection(view answer.View, alias string) answer
 		look := command.RewindLookInfo.Call(point, alias)
 		section.Buttons = append(section.Buttons, answer.Button{Name: command.ViewPastDataButtonName, Call: look})
 	} else if r.past.NoRestoreReason == "" {
-		restore := "/db " + command.FormatCall(command.RewindLiveInfo.Call(point, alias))
-		section.Lines = append(section.Lines, answer.Textf("To go back to it: %v", answer.LiteralSpan(restore)))
+		restore := formatCommand(command.RewindLiveInfo.Call(point, alias))
+		section.Lines = append(section.Lines, answer.Textf("To go back to it: %v", restore))
 	}
 	view.AddSection(section)
 	if view.Short != nil {

@@ -19,6 +19,8 @@ import (
 // decide converts all that dbbot has read into the proposal.
 func (m migrationPreview) decide() proposal.Proposal {
 	harms, evidence := m.listCircumstances()
+	hasRows := func(t schema.Table) bool { return t.RowCount() > 0 }
+	usesRows := slices.ContainsFunc(slices.Collect(maps.Values(m.Facts.Tables)), hasRows)
 	p := proposal.New(proposal.Input{
 		Target:       m.Target,
 		Set:          m.Set,
@@ -30,7 +32,7 @@ func (m migrationPreview) decide() proposal.Proposal {
 		WayBack:      m.describeWayBack(),
 		MayOverwrite: m.mayOverwrite,
 
-		AwaitsMeasurement: m.canTryAllRows && !m.Rehearsal.Copy.HasRows() && m.usesRows(),
+		AwaitsMeasurement: m.canTryAllRows && !m.Rehearsal.Copy.HasRows() && usesRows,
 	})
 	p.Refusals = m.listPolicyRefusals()
 
@@ -46,11 +48,6 @@ func (m migrationPreview) decide() proposal.Proposal {
 		p.Titles.Past = "Returned the values from before " + names
 	}
 	return p
-}
-
-func (m migrationPreview) usesRows() bool {
-	hasRows := func(t schema.Table) bool { return t.RowCount() > 0 }
-	return slices.ContainsFunc(slices.Collect(maps.Values(m.Facts.Tables)), hasRows)
 }
 
 // listCircumstances returns the notes about other things than the SQL. Those with a warning are harms.
@@ -100,6 +97,8 @@ func (m migrationPreview) describeUnusualSteps() []proposal.Note {
 }
 
 func getName(s apply.PreparedStep) string { return s.Step.Migration.Name }
+
+func isDown(s apply.PreparedStep) bool { return s.Step.Down }
 
 func getStep(s apply.PreparedStep) planner.Step { return s.Step }
 

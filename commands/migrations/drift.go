@@ -97,7 +97,7 @@ func listDriftedObjects(drift planner.Drift) (lines []answer.Text) {
 }
 
 func describeHowToEndDrift(target ops.Target) answer.Text {
-	accept := formatAcceptCommand(target, command.AcceptDrift)
+	accept := formatCommand(newScopedAcceptCall(target.Database, command.AcceptDrift))
 	return answer.Textf("Undo this, or write a migration so that other databases get it too. "+
 		"If it is intended, or a migration has it already: %v.", accept)
 }

@@ -23,12 +23,7 @@ const maxNewestFiles = 5
 // ViewNewestFiles shows what the linter says about the newest migrations, the newest first. It judges each one as if it
 // were the only pending one, and reads no database. The short answer sums it up, and is nil if there are no migrations.
 func ViewNewestFiles(ctx context.Context, set planner.MigrationSet, explainsLocks bool) (view answer.View) {
-	var steps []planner.Step
-	for _, m := range set.Migrations {
-		if m.Up != nil {
-			steps = append(steps, planner.Step{Migration: m, To: m.Name})
-		}
-	}
+	steps := listUpSteps(set)
 	count := min(len(steps), maxNewestFiles)
 	if count == 0 {
 		return view
@@ -51,6 +46,11 @@ func ViewNewestFiles(ctx context.Context, set planner.MigrationSet, explainsLock
 	view.Short = summarizeFiles(sections, subject)
 	view.Short.Title = answer.JoinNonEmpty(". ", view.Short.Title, worst.Message)
 	return view
+}
+
+func listUpSteps(set planner.MigrationSet) []planner.Step {
+	withFile := ops.Filter(set.Migrations, func(m planner.Migration) bool { return m.Up != nil })
+	return ops.Map(withFile, func(m planner.Migration) planner.Step { return planner.Step{Migration: m, To: m.Name} })
 }
 
 // summarizeFiles is never green, because the files alone do not prove that a migration is harmless.

@@ -243,19 +243,16 @@ func (d DatabaseMigrations) failedSection(asker command.Asker) *answer.Section {
 	section.Lines = append(section.Lines,
 		answer.PlainText("Migrations are stopped. Check the tables, then choose what is true:"))
 	for _, c := range d.repairChoices() {
-		section.Lines = append(section.Lines, answer.Text{{Text: c.introduction()}, answer.LiteralSpan("/db " + command.FormatCall(c.call))})
+		introduction := "If " + c.assumedState
+		if c.purpose != "" {
+			introduction = answer.Capitalize(c.assumedState) + ". " + c.purpose
+		}
+		section.Lines = append(section.Lines, answer.Textf("%s: %v", introduction, formatCommand(c.call)))
 		if canRepair {
 			section.Buttons = append(section.Buttons, c.confirmedButton())
 		}
 	}
 	return section
-}
-
-func (r repairChoice) introduction() string {
-	if r.purpose != "" {
-		return answer.Capitalize(r.assumedState) + ". " + r.purpose + ": "
-	}
-	return "If " + r.assumedState + ": "
 }
 
 func (r repairChoice) confirmedButton() answer.Button {

@@ -134,12 +134,11 @@ func (d DatabaseMigrations) viewOfFiles(ctx context.Context, planErr error) answ
 func addLinterFindings(ctx context.Context, view *answer.View, set planner.MigrationSet) {
 	var added, earlier []planner.Step
 	addedBytes := 0
-	for _, m := range set.Migrations {
-		switch step := (planner.Step{Migration: m, To: m.Name}); {
-		case m.Up == nil:
-		case set.Change.Adds(m):
-			added, addedBytes = append(added, step), addedBytes+len(m.Up.SQL)
-		default:
+	for _, step := range listUpSteps(set) {
+		if set.Change.Adds(step.Migration) {
+			added = append(added, step)
+			addedBytes += len(step.File().SQL)
+		} else {
 			earlier = append(earlier, step)
 		}
 	}

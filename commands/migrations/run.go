@@ -106,7 +106,8 @@ func (m migrationChange) planAndRehearseMigration(ctx context.Context, wanted wa
 	view := render.BuildPlan(p)
 	view.Short = render.BuildShort(p, render.OnCard)
 	if !a.undo.keepsHistory {
-		view.Scope = newStepScope(a.steps)
+		view.Scope.Migrations = planner.Names(listUpMigrations(a.steps))
+		view.Scope.DownMigrations = ops.Map(ops.Filter(a.steps, isDown), getName)
 	}
 	view.Scope.Tables = a.listReturningTables()
 	view.Columns.Changed = a.listChangedColumns()
@@ -121,18 +122,6 @@ func (m migrationChange) planAndRehearseMigration(ctx context.Context, wanted wa
 		DatabaseIdentity: a.server.Identity(),
 		Severe:           a.Harms.NeedsMoreApprovals(),
 	}, nil
-}
-
-// newStepScope names the migrations for the audit log.
-func newStepScope(steps []apply.PreparedStep) (scope ops.ChangeScope) {
-	for _, s := range steps {
-		if s.Step.Down {
-			scope.DownMigrations = append(scope.DownMigrations, s.Step.Migration.Name)
-		} else {
-			scope.Migrations = append(scope.Migrations, s.Step.Migration.Name)
-		}
-	}
-	return scope
 }
 
 func (m migrationPreview) buildPlan() MigrationPlan {

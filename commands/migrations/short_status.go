@@ -92,14 +92,14 @@ func nameBriefly(pending []string) answer.Text {
 // describeHowToAccept returns nil if there are no differences that people can accept.
 func (d DatabaseMigrations) describeHowToAccept() answer.Text {
 	if d.Status.MayBeSquashed() {
-		resolve := "/db " + command.FormatCall(SuggestMarkAsApplied(d.Target.Database, d.Status.Pending[0].Name).Call)
-		return answer.Textf("After a squash, mark the new file as applied: %v.", answer.LiteralSpan(resolve))
+		resolve := SuggestMarkAsApplied(d.Target.Database, d.Status.Pending[0].Name).Call
+		return answer.Textf("After a squash, mark the new file as applied: %v.", formatCommand(resolve))
 	}
 	if _, err := d.Status.PlanAcceptDifferences(); err != nil {
 		return nil
 	}
 
-	accept := formatAcceptCommand(d.Target, command.AcceptFiles)
+	accept := formatCommand(newScopedAcceptCall(d.Target.Database, command.AcceptFiles))
 	return answer.Textf("If these differences are intended, for example after a squash, accept them: %v.", accept)
 }
 

@@ -171,18 +171,12 @@ func (m migrationPreview) buildLossFinding(count saved.Count, step int) lint.Fin
 	return loss
 }
 
-// listAppsWithMigration returns the live releases that have a migration which the plan undoes, or may have one.
-func (m migrationPreview) listAppsWithMigration() []review.LiveApp {
-	return ops.Filter(m.LiveCode.Apps, func(app review.LiveApp) bool {
-		return slices.ContainsFunc(m.steps, func(s apply.PreparedStep) bool {
-			return s.Step.Down && (app.Migrations == nil || slices.Contains(app.Migrations, s.Step.Migration.Name))
-		})
-	})
-}
-
 // rollbackFirstSection is for an undo that takes away what the live code may use. It may be nil.
 func (m migrationPreview) rollbackFirstSection() *answer.Section {
-	apps := m.listAppsWithMigration()
+	undone := ops.Map(ops.Filter(m.steps, isDown), getName)
+	apps := ops.Filter(m.LiveCode.Apps, func(app review.LiveApp) bool { // they have an undone file, or may have one
+		return len(undone) > 0 && (app.Migrations == nil || ops.ContainsAny(app.Migrations, undone))
+	})
 	isRolledBack := len(apps) == 0 && len(m.LiveCode.Apps) > 0
 	isNeeded := len(apps) > 0 && len(m.LiveFailures) > 0
 	if isRolledBack || (!isNeeded && !m.undo.breaksNewerCode) {

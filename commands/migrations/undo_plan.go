@@ -36,13 +36,9 @@ func (s storedReverses) find(name string) (_ reverse.Run, _ reverse.StoredFile, 
 
 // addToStatus returns the status with the reverses as down files.
 func (s storedReverses) addToStatus(status planner.Status) planner.Status {
-	var reversed []planner.Migration
-	for _, run := range s {
-		for _, file := range run.Files {
-			reversed = append(reversed, buildReversedMigration(file, reverse.Choices{}))
-		}
-	}
-	return status.WithReverses(reversed)
+	return status.WithReverses(ops.Map(s.listFiles(), func(file reverse.StoredFile) planner.Migration {
+		return buildReversedMigration(file, reverse.Choices{})
+	}))
 }
 
 // undoPreview is what a plan knows about its generated steps.
@@ -271,25 +267,23 @@ func (t Tools) addStoredReverses(
 		stored = append(stored, run)
 	}
 
-	for i, step := range plan.Steps {
-		if _, file, isFound := stored.find(step.Name); isFound {
-			choices := reverse.Choices{Values: plan.Values, AppliesDeletions: plan.AppliesDeletions}
-			choices.Older = stored.listPlannedReverses(plan.Steps[i+1:])
-			others := ops.Filter(set.Migrations, func(m planner.Migration) bool { return m.Name != step.Name })
+	choices := reverse.Choices{Values: plan.Values, AppliesDeletions: plan.AppliesDeletions}
+	for i, run := range stored {
+		choices.Older = stored[i+1:].listAll()
+		for _, file := range run.Files {
+			others := ops.Filter(set.Migrations, func(m planner.Migration) bool { return m.Name != file.Name })
 			set.Migrations = append(others, buildReversedMigration(file, choices))
 		}
 	}
 	return set, stored, nil
 }
 
-// listPlannedReverses is listReverses for an approved plan.
-func (s storedReverses) listPlannedReverses(steps []plannedStep) (all []*reverse.Reverse) {
-	for _, step := range steps {
-		if _, file, isFound := s.find(step.Name); isFound && step.ReverseOf != 0 {
-			all = append(all, file.Reverse)
-		}
-	}
-	return all
+func (s storedReverses) listFiles() []reverse.StoredFile {
+	return slices.Concat(ops.Map(s, func(run reverse.Run) []reverse.StoredFile { return run.Files })...)
+}
+
+func (s storedReverses) listAll() []*reverse.Reverse {
+	return ops.Map(s.listFiles(), func(file reverse.StoredFile) *reverse.Reverse { return file.Reverse })
 }
 
 func usesStoredReverse(r approval.Request) bool {

@@ -283,8 +283,7 @@ func (t Tools) readOrphanedRun(
 func (t Tools) recordDataUndos(
 	ctx context.Context, request approval.Request, stored storedReverses, steps []apply.PreparedStep,
 ) {
-	down := ops.Filter(steps, func(s apply.PreparedStep) bool { return s.Step.Down })
-	names := ops.Map(ops.Filter(down, stored.changesOnlyRows), getName)
+	names := ops.Map(ops.Filter(ops.Filter(steps, isDown), stored.changesOnlyRows), getName)
 	if len(names) == 0 || t.TaskRecords == nil {
 		return
 	}

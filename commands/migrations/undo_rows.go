@@ -158,7 +158,7 @@ func newUndoRun(request approval.Request, plan MigrationPlan, stored storedRever
 		plan:           plan,
 		Request:        int64(request.ID),
 		RequestedAt:    request.RequestedAt,
-		Reverses:       stored.listPlannedReverses(plan.Steps),
+		Reverses:       stored.listAll(),
 		DestroysValues: plan.DestroysValues,
 	}
 }

@@ -241,7 +241,7 @@ func (m MergedMigrations) ReappliedView() (view answer.View, subject string) {
 	title := formatReappliedTitle(len(reapplied), answer.ShortName(m.Target.Database))
 	view = newNotice(ops.Warning, title, answer.PlainText(describeReapplied(reapplied)))
 	view.AddParagraph(ops.NoSeverity, answer.Textf("%s To end the warning in the status: %v",
-		reappliedAdvice, formatAcceptCommand(m.Target, command.AcceptFiles)))
+		reappliedAdvice, formatCommand(newScopedAcceptCall(m.Target.Database, command.AcceptFiles))))
 
 	newest := slices.MaxFunc(reapplied, func(a, b planner.UndoneMigration) int { return a.At.Compare(b.At) })
 	return view, fmt.Sprint(planner.UndoneNames(reapplied), newest.At.UnixMicro())

@@ -37,7 +37,9 @@ func TestPanicWhileReadingStatusReachesCaller(t *testing.T) {
 		"in dbbot's own state": func() {
 			fallingProcess.Subjects().Overview.DatabaseStatusView(t.Context(), Ana, Orders)
 		},
-		"in a migrations folder": func() { _, _ = command.LoadFolder(t.Context(), planner.Folder{Dir: "/falls"}, fell) },
+		"in a migrations folder": func() {
+			_, _ = command.LoadFolder(t.Context(), planner.Folder{Dir: "/falls"}, fell)
+		},
 	} {
 		if text, _ := ops.CapturePanic(call).(string); !strings.HasPrefix(text, "a plate fell\n") || !strings.Contains(text, "status_panic_test.go") {
 			t.Errorf("%s: panic = %s, want the original value and stack", name, text)

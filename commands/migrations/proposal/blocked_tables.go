@@ -65,7 +65,11 @@ func listWarnedTables(r review.Result) (warnings harm.List, tables []blockedTabl
 			blocked := ops.Filter(listBlockedTables(r, step, first, end), func(t blockedTable) bool {
 				return isWarned || (isHarmful && t.UntimedStatement != "" && !isLockUnnoticed(r, t.relation))
 			})
-			tables = append(tables, omitUnnoticedLocks(r, blocked)...)
+			isNoticed := func(t blockedTable) bool { return !isLockUnnoticed(r, t.relation) }
+			if slices.ContainsFunc(blocked, isNoticed) { // empty tables are named only if there are no others
+				blocked = ops.Filter(blocked, isNoticed)
+			}
+			tables = append(tables, blocked...)
 			first = end
 		}
 	}
@@ -182,15 +186,6 @@ func warnsOfTableLock(r review.Result, h harm.Harm) bool {
 
 	blocksTable := func(l locking.Lock) bool { return l.BlockedAccess() != "" && !l.New }
 	return f.Rule == lint.LockHeldRule || slices.ContainsFunc(r.WorkByStep[f.Step][f.Statement].Locks, blocksTable)
-}
-
-// omitUnnoticedLocks leaves out the empty tables, unless there are no others.
-func omitUnnoticedLocks(r review.Result, tables []blockedTable) []blockedTable {
-	noticed := ops.Filter(tables, func(t blockedTable) bool { return !isLockUnnoticed(r, t.relation) })
-	if len(noticed) == 0 {
-		return tables
-	}
-	return noticed
 }
 
 func isAllowed(f lint.Finding) bool { return f.AllowReason != "" }

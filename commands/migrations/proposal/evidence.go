@@ -22,13 +22,11 @@ func describeTrial(in Input, isHarmless bool) (notes []Note) {
 	}
 
 	trial := ""
-	if isHarmless {
-		trial = describeHarmlessTrial(r, in.MayOverwrite)
-	}
-	if trial != "" && in.AwaitsMeasurement {
-		notes = NewNotes(HowItRunsTopic, ops.OK, answer.PlainText(trial))
+	if isHarmless && in.AwaitsMeasurement {
+		notes = NewNotes(HowItRunsTopic, ops.OK, answer.PlainText(describeHarmlessTrial(r, in.MayOverwrite)))
 		notes[0].Subject = untriedRowsSubject
-		trial = ""
+	} else if isHarmless {
+		trial = describeHarmlessTrial(r, in.MayOverwrite)
 	}
 
 	goodNews := answer.JoinNonEmpty(" ", trial, describeWorkingStatements(r))

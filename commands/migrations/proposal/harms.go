@@ -264,11 +264,7 @@ func joinAll(names []string, conjunction string) string {
 	if others := len(names) - maxJoinedNames; others > 0 {
 		names = append(slices.Clone(names[:maxJoinedNames]), ops.FormatCount(others, "other"))
 	}
-	last := len(names) - 1
-	if last <= 0 {
-		return strings.Join(names, "")
-	}
-	return strings.Join(names[:last], ", ") + " " + conjunction + " " + names[last]
+	return answer.JoinList(" "+conjunction+" ", ops.Map(names, answer.PlainText)).String()
 }
 
 // joinSimilarHarms writes one sentence for all harms that differ only in their objects or their positions.

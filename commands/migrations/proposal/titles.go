@@ -69,11 +69,10 @@ func summarizeLinterWarnings(r review.Result) string {
 // summarizeRehearsal summarizes the rehearsal in a sentence. It is empty if the rehearsal was not complete.
 func summarizeRehearsal(r review.Result) string {
 	trace := r.Rehearsal
-	if trace.Failure != nil {
+	switch {
+	case trace.Failure != nil:
 		return "It failed in a rehearsal."
-	}
-
-	if !r.HasPassedRehearsal() {
+	case !r.HasPassedRehearsal():
 		return ""
 	}
 
