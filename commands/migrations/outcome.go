@@ -37,8 +37,9 @@ func migrationOutcomeView(set planner.MigrationSet, plan MigrationPlan, report a
 	}
 
 	for _, d := range report.FinishedSteps {
+		name := d.Step.Migration.Name
 		summary := answer.Textf("%s in %s", ops.FormatCount(d.Statements, "statement"), ops.Duration(d.Took))
-		view.AddSections(newSection("migration", d.Step.Migration.Name, ops.OK, summary))
+		view.AddSection(answer.Section{ID: "migration", Title: name, Severity: ops.OK, Summary: summary})
 	}
 	if report.Failure != nil {
 		addMigrationFailure(&view, *report.Failure, listBlockerButtons(plan.Alias, report))
@@ -130,7 +131,7 @@ func addMigrationFailure(v *answer.View, f apply.Failure, buttons []answer.Butto
 		}
 	}
 
-	lines := []string{describeFailurePosition(f)}
+	var lines []string
 	if f.Message != "" {
 		lines = append(lines, messagePrefix+f.Message+answer.SQLStateInBrackets(f.Code))
 	}
@@ -145,14 +146,15 @@ func addMigrationFailure(v *answer.View, f apply.Failure, buttons []answer.Butto
 		lines = append(lines, fmt.Sprintf("Applied: the first %s.", ops.FormatCount(f.AppliedStatements, "statement")))
 	}
 
-	section := newSection("failed_migration", f.Name, ops.Critical, answer.NonEmptyLines(lines...)...)
-	section.Buttons = buttons
+	section := answer.Section{ID: "failed_migration", Title: f.Name, Severity: ops.Critical, Buttons: buttons}
+	section.Summary = answer.PlainText(describeFailurePosition(f))
+	section.Lines = answer.NonEmptyLines(lines...)
 	for _, index := range f.InvalidIndexes {
 		const format = "Unfinished index, unused by queries: %v. The next attempt removes it first."
 		section.Lines = append(section.Lines, answer.Textf(format, answer.LiteralSpan(index)))
 	}
 
-	v.AddSections(section)
+	v.AddSection(section)
 	if f.OffendingRowsSQL != "" {
 		v.AddCode("Query to find conflicting rows", f.OffendingRowsSQL)
 		v.Buttons = append(v.Buttons, requests.ConflictingRowsRetryButton)

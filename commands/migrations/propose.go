@@ -3,20 +3,31 @@ package migrations
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"sync"
+	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations/proposal"
 	"github.com/dbbot/dbbot/commands/migrations/render"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/models"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/review"
 	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/harm"
 	"github.com/dbbot/dbbot/ops/migrations/runner"
+	"github.com/dbbot/dbbot/ops/pg/script"
+	"github.com/dbbot/dbbot/ops/platform/restorepoint"
+	"github.com/dbbot/dbbot/ops/rules/approval"
+	"github.com/dbbot/dbbot/ops/rules/policy"
+	"github.com/dbbot/dbbot/ops/status/problem"
 	"github.com/dbbot/dbbot/ops/status/trend"
+	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 // proposeMigration is the way from the files to their verdict, for a card, a plan and a pull request. After an error,
@@ -162,4 +173,157 @@ func (m migrationPreview) checkStepsCanRun() error {
 		}
 	}
 	return nil
+}
+
+type wantedSteps struct {
+	target    ops.Target
+	count     int    // 0: the default of the command
+	toVersion string // a version or a migration's name; empty if only the count matters
+	revision  string // an unmerged branch, commit or pull request to read the files from; empty for the configured branch
+
+	requestedNames []string // the migrations of an existing request; nil for a new plan
+	undoPlan       string   // of that request, or undoSkipped
+
+	skipsRehearsal bool // the asker may not request this migration, so it is not rehearsed
+	isTrusted      bool // GitHub has confirmed that the revision comes from somebody who can push
+
+	baseBranch string // into which the revision will be merged; may be empty
+
+	// These are for migrate down.
+	usesReverses  bool
+	undoneRequest approval.RequestID // replaces count and toVersion; may be 0
+	undoneFrom    string             // the version at which that request began
+	assignments   string             // see parseAssignments
+	typedArgs     ops.Args
+	includesLater bool // the migrations after that request are undone too
+	keepsHistory  bool // only the values of that request return
+
+	reverseRefusal string // why down files replace their stored reverses; usually empty
+}
+
+// stepChooser chooses the migrations of a command.
+type stepChooser func(planner.Status, wantedSteps) ([]planner.Step, error)
+
+// MigrationPlan is what people approve: the files with their checksums, their order, how each one runs, and on which server. The
+// sizes and the use of the tables may change before the run, so they are only in the view.
+type MigrationPlan struct {
+	Alias         string               `json:"alias"` // the database's name in the configuration
+	SystemID      string               `json:"system"`
+	Database      string               `json:"database"`
+	HistorySchema string               `json:"schema"` // of the migration tool's table
+	Tool          planner.Tool         `json:"tool"`
+	From          string               `json:"from"`
+	To            string               `json:"to"`
+	Backup        string               `json:"backup"` // see plannedBackup
+	Steps         []plannedStep        `json:"steps"`
+	RestorePoint  *plannedRestorePoint `json:"point,omitempty"` // the provider creates it before the run; nil if none is required
+
+	Undo string `json:"undo,omitempty"` // undoPromised, undoSkipped or empty
+
+	// These are the reverse.Choices of the generated steps.
+	Values           map[string]string `json:"values,omitempty"`
+	AppliesDeletions bool              `json:"applies_deletions,omitempty"`
+
+	DestroysValues bool `json:"destroys_values,omitempty"` // see reverse.UndoRun
+
+	KeepsHistory bool `json:"keeps_history,omitempty"` // the steps return values, and their migrations stay applied
+}
+
+type plannedStep struct {
+	Name  string         `json:"name"`
+	Down  bool           `json:"down"`
+	File  string         `json:"file"`
+	Sum   string         `json:"sum"` // hex SHA-256 of the file's bytes
+	Bytes int            `json:"bytes"`
+	Mode  script.RunMode `json:"mode"`
+	From  string         `json:"from"`
+	To    string         `json:"to"`
+
+	Resume            bool     `json:"resume"`  // the migration failed earlier and continues
+	AppliedStatements int      `json:"skip"`    // the first statements, which are applied already and not run again
+	IndexesToRemove   []string `json:"removes"` // half-built indexes whose names the step needs
+
+	WholeSum string `json:"whole_sum,omitempty"` // of a file with both directions, in which Sum is that of one
+
+	// WasDeferred keeps an approval from before the deferral from counting after it.
+	WasDeferred bool `json:"deferred,omitempty"`
+
+	ReverseOf approval.RequestID `json:"reverse_of,omitempty"` // the request that has stored this generated file
+}
+
+// migrationPreview has the evidence for a proposal, and for the plan that people approve.
+type migrationPreview struct {
+	DatabaseMigrations
+	steps []apply.PreparedStep
+	review.Result
+
+	waitingSteps   []apply.PreparedStep // see splitWaitingSteps
+	backup         backupRequirement
+	mayOverwrite   bool            // never for an Undo or a statement whose rows dbbot saves itself
+	usedColumns    []models.Column // by the new code
+	commitEnds     []string        // the last migrations of the commits that wait
+	otherDatabases []otherDatabase
+	wipes          []problem.Problem // only for merged files
+
+	canTryAllRows bool
+	forecastsUndo bool // the steps apply merged files
+	undo          undoPreview
+
+	proposal proposal.Proposal // the result of decide
+}
+
+// prepareStepsIfUnchanged finds the files of the plan in a folder that was read again. It fails if a file is missing or has changed.
+func (m MigrationPlan) prepareStepsIfUnchanged(set planner.MigrationSet) ([]apply.PreparedStep, error) {
+	var steps []planner.Step
+	for _, wanted := range m.Steps {
+		step := planner.Step{
+			Migration:         findMigration(set, wanted.Name),
+			Down:              wanted.Down,
+			From:              wanted.From,
+			To:                wanted.To,
+			Resume:            wanted.Resume,
+			AppliedStatements: wanted.AppliedStatements,
+		}
+		problem := ""
+		switch file := step.File(); {
+		case file == nil || file.Path != wanted.File:
+			problem = "is no longer in the folder"
+		case file.Sum != wanted.Sum || file.WholeSum != wanted.WholeSum || len(file.SQL) != wanted.Bytes:
+			problem = "has changed since the approval"
+		}
+		if problem != "" {
+			return nil, &ops.Error{
+				Message: fmt.Sprintf("%s %s. Nothing was run.", ops.Printable(wanted.File, answer.MaxNameRunes), problem),
+				Hint:    "Request it again to see the new content.",
+			}
+		}
+		steps = append(steps, step)
+	}
+	prepared := apply.ParseSteps(steps)
+	for i := range prepared {
+		prepared[i].IndexesToRemove = m.Steps[i].IndexesToRemove
+	}
+	return prepared, nil
+}
+
+type plannedRestorePoint struct {
+	Service string                 `json:"service"`
+	Kind    restorepoint.PointKind `json:"kind"`
+}
+
+// backupRequirement is what the policy requires before a migration, and what there is.
+type backupRequirement struct {
+	database        string
+	rule            policy.Rule
+	isOnlyForLoss   bool // rule.Backup is not from the policy, so it does not replace the policy's other requirements
+	hasStore        bool
+	verifyPolicy    string                  // the setting verify; empty without a store
+	newestVerified  *backup.Backup          // nil if there is none
+	lackedTables    backup.OmittedTables    // the plan affects them, and newestVerified leaves out their rows
+	displacedCopies []backup.ID             // they make room in dbbot's own folder
+	localCopyErr    error                   // why dbbot's own folder cannot replace the missing store
+	storeError      error                   // why the newest backup is unknown
+	restorePoint    backups.ProviderBackups // the restore point that the provider will create
+	now             time.Time
+	advisor         hostvar.Advisor
 }

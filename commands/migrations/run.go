@@ -301,7 +301,8 @@ func (m migrationChange) endAndInspectOrphanedRun(
 	view := answer.View{Title: "Applied part of the migration", Lead: answer.PlainText(result.String())}
 	view.Result.FinishedSteps = len(result.FinishedSteps)
 	for _, index := range result.InvalidIndexes {
-		view.AddSections(newSection("unfinished_index", index, ops.Warning, answer.PlainText("unfinished index")))
+		summary := answer.PlainText("unfinished index")
+		view.AddSection(answer.Section{ID: "unfinished_index", Title: index, Severity: ops.Warning, Summary: summary})
 	}
 	if result.Outcome != apply.NoStepDone {
 		view = m.tools.AddOrphanedRecoveryPoint(ctx, request, plan.Alias, plan.recovery(), view)
