@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/migrations/review"
+	"github.com/dbbot/dbbot/ops/migrations/runner"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 	"github.com/dbbot/dbbot/ops/rules/policy"
@@ -362,4 +363,18 @@ func (b backupRequirement) describeLackedRows() string {
 		return ""
 	}
 	return "The latest backup leaves out the rows of " + b.lackedTables.String() + "."
+}
+
+// AwaitTablesFirst waits before the backup or restore point of the plan, if it has one, and adds the wait to the run.
+// The view belongs to the error.
+func (r RecoveryPlan) AwaitTablesFirst(
+	ctx context.Context, waiter TableWaiter, run *runner.Run,
+) (answer.View, error) {
+	if r == (RecoveryPlan{}) {
+		return answer.View{}, nil
+	}
+
+	report, err := waiter.AwaitTables(ctx, *run)
+	run.EarlierWait = report.Wait
+	return BuildBlockedView(run.Database, report), err
 }

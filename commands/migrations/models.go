@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/git"
@@ -145,4 +146,58 @@ func (t Tools) findOriginWithoutRows(ctx context.Context, target ops.Target, ste
 		}
 	}
 	return review.MergedWithoutRows
+}
+
+// addModelProblem puts a missing migration before the plan. The view is zero if the pull request has no migration.
+func (p pullRequestReview) addModelProblem(ctx context.Context, view *answer.View) error {
+	check, err := p.checkModels(ctx)
+	if err != nil || DescribeModelProblem(check) == "" {
+		return err
+	}
+
+	problem := answer.Paragraph(ops.Unknown, answer.PlainText(DescribeModelProblem(check)))
+	title := view.Title
+	if len(check.Missing) > 0 {
+		problem.Severity = ops.Critical
+		problem.Lines = answer.NonEmptyLines(MissingMigrationFix)
+		title = "A migration is missing"
+	}
+	if view.Title == "" {
+		view.Lead = answer.Textf("This concerns %v.", requests.DescribeTarget(p.target))
+	}
+
+	plan := view.Parts
+	view.Title = cmp.Or(title, "The models were not checked")
+	view.Parts = nil
+	view.AddWithSeverity(problem)
+	view.Parts = append(view.Parts, plan...)
+	return nil
+}
+
+// checkModels compares with the commit at which the pull request left its base, so it judges only its own models.
+func (p pullRequestReview) checkModels(ctx context.Context) (release.ModelCheck, error) {
+	wanted := wantedSteps{target: p.target, revision: p.pull.Head.SHA, baseBranch: p.pull.Base.Ref}
+	files := p.tools.readMigrationFilesAfterMerge(ctx, wanted)
+	switch {
+	case errors.Is(files.Err, ops.ErrUnavailable):
+		return release.ModelCheck{}, files.Err
+	case files.Err != nil:
+		return release.ModelCheck{UncheckedReason: "It cannot read the migrations."}, ctx.Err()
+	case files.Set.Change == nil: // the base has this commit already
+		return release.ModelCheck{}, nil
+	case files.Set.Change.AncestorID == "":
+		return release.ModelCheck{UncheckedReason: "The branch has no recent commit in common with its base."}, nil
+	case p.pull.IsFromFork():
+		check, err := p.tools.ReadModelChange(ctx, p.target, files.Set, files.Set.Change.AncestorID)
+		if AddsColumns(check) {
+			check.UncheckedReason = "It does not ask the database about a fork."
+		}
+		return check, err
+	}
+
+	check, err := p.tools.CheckModels(ctx, p.target, files.Set, files.Set.Change.AncestorID)
+	if check.IsDuringMigration {
+		return check, errMigrationRuns
+	}
+	return check, err
 }

@@ -266,10 +266,7 @@ func (t Tools) readWaitingRelease(
 		ModelBase: live.Commit.SHA,
 		IsBuild:   true,
 	})
-	if reading.Err != nil {
-		return section, false, reading.Err
-	}
-	return section, !release.Decide(reading.Facts).IsHeld(), nil
+	return section, reading.Err == nil && !release.Decide(reading.Facts).IsHeld(), reading.Err
 }
 
 // HasBuilds reports whether applications may build the code that belongs to the migrations of a request.

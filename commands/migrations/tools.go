@@ -101,3 +101,8 @@ func (t Tools) runReadOnly(ctx context.Context, database string, read relation.T
 	_, err := session.RunReadOnly(ctx, read)
 	return err
 }
+
+// TableWaiter waits until no old transaction holds a table that a run needs.
+type TableWaiter interface {
+	AwaitTables(ctx context.Context, run runner.Run) (apply.Report, error)
+}

@@ -111,18 +111,16 @@ func (t Tools) offerUndo(ctx context.Context, outcome *answer.View, recording un
 	if len(run.Files) > 0 || run.Reason != "" {
 		err = reverse.SaveRun(ctx, t.TaskRecords, request.Target.Database, run)
 	}
-	if err != nil {
-		t.logUndoError("undo: could not store the reverses", request, err)
-	}
+	t.logUndoError("undo: could not store the reverses", request, err)
 	if recording.isPromised { // each reverse was stored before its commit
 		err = nil
 	}
 	addUndoOffer(outcome, request, len(report.FinishedSteps), len(recording.steps), run, err)
 }
 
-// logUndoError logs an error of which the request's result has at most the message.
+// logUndoError logs an error of which the request's result has at most the message. err may be nil.
 func (t Tools) logUndoError(event string, request approval.Request, err error) {
-	if t.Log == nil {
+	if t.Log == nil || err == nil {
 		return
 	}
 	cause := rehearse.DescribeWithoutValues(err)
@@ -217,9 +215,7 @@ func (t Tools) noteUndoneFiles(ctx context.Context, outcome *answer.View, undo a
 		}
 		err = errors.Join(err, findErr)
 	}
-	if err != nil {
-		t.logUndoError("undo: could not note which requests it has undone", undo, err)
-	}
+	t.logUndoError("undo: could not note which requests it has undone", undo, err)
 }
 
 // groupByRequest returns the last run of each migration. Down is set if it has been undone since.
@@ -291,9 +287,7 @@ func (t Tools) recordDataUndos(
 	ctx, cancel := context.WithTimeout(ctx, outcomeReadTimeout)
 	defer cancel()
 	err := release.SaveDataUndos(ctx, t.TaskRecords, request.Target.Database, int64(request.ID), names)
-	if err != nil {
-		t.logUndoError("undo: could not record that it changes only rows", request, err)
-	}
+	t.logUndoError("undo: could not record that it changes only rows", request, err)
 }
 
 // changesOnlyRows judges a generated down step by the objects that its migration has changed in the real run. A down
