@@ -89,6 +89,17 @@ func installBrokenServer(t *testing.T) {
 	t.Setenv("PATH", binDir+string(filepath.ListSeparator)+os.Getenv("PATH"))
 }
 
+func TestLintReplaysRolesBesideFileWithoutStatements(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	dir := createRepository(t, map[string]string{
+		"supabase/migrations/1_empty.sql": "-- This is an empty migration.",
+		"supabase/migrations/2_notes.sql": "CREATE TABLE notes (id int); GRANT SELECT ON notes TO reports;",
+	}, map[string]string{"supabase/migrations/3_index.sql": "CREATE INDEX ON notes (missing);"})
+
+	expectLintOutput(t, dir, nil, 1, "3_index.sql:1 severe (does-not-fit)", "!Not tried")
+}
+
 func TestLintKeepsItsFindingsIfNoServerStarts(t *testing.T) {
 	dir := createRepository(t, map[string]string{"db/1_a.up.sql": "CREATE TABLE a (a int);"},
 		map[string]string{"db/2_b.up.sql": "CREATE INDEX ON a (b);"})

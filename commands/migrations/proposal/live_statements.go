@@ -25,7 +25,7 @@ func describeFailingStatements(statements []compare.LiveStatement) (sentence ans
 	sentence = answer.Figure(consequence, answer.Textf("%s (%v).", reason, describeUsage(first)))
 
 	return sentence, ops.Map(statements, func(s compare.LiveStatement) answer.Text {
-		return answer.Textf("%v (%v) fails with %s.", statementSpan(s), describeUsage(s), s.Error.Code)
+		return answer.Textf("%v (%v) fails (%s).", statementSpan(s), describeUsage(s), s.Error.Code)
 	})
 }
 

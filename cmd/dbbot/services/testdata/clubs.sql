@@ -107,7 +107,7 @@ create trigger log_more after update on public.posts for each row execute functi
 -- file: a helper forgets the user
 create or replace function public.has_seat(wanted uuid) returns bool language sql stable security definer set search_path = '' as
   $$ select exists (select from public.seats where club = wanted and auth.uid() is not null) $$;
--- says: Signed-in users can now read other users' rows in clubs, posts, seats
+-- says: Signed-in users can now read other users' rows in clubs, posts and seats
 
 -- file: a helper recurses through a policy
 alter function public.has_seat security invoker;

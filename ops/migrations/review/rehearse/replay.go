@@ -275,11 +275,9 @@ func (f Folder) describeNeed(steps []lint.ParsedStep) scratchserver.Need {
 	if f.IsOfSupabase {
 		roles = []string{"anon", "authenticated", "service_role"}
 	}
-	for _, statement := range listStatements(steps) {
-		for _, s := range statement.ExecutedStatements() {
-			roles = append(roles, listRoles(s.Node)...)
-			need.Extensions = addCreatedExtension(need.Extensions, s.Node.GetCreateExtensionStmt())
-		}
+	for _, s := range lint.ListStatements(steps) {
+		roles = append(roles, listRoles(s.Node)...)
+		need.Extensions = addCreatedExtension(need.Extensions, s.Node.GetCreateExtensionStmt())
 	}
 
 	for _, name := range ops.SortedUnique(roles) {

@@ -336,13 +336,11 @@ func isCopied(extension string) bool {
 
 // listNewExtensions returns those that the steps create.
 func listNewExtensions(steps []lint.ParsedStep, installed []scratchserver.Extension) (names []string) {
-	for _, statement := range listStatements(steps) {
-		for _, s := range statement.ExecutedStatements() {
-			name := s.Node.GetCreateExtensionStmt().GetExtname()
-			hasName := func(e scratchserver.Extension) bool { return e.Name == name }
-			if name != "" && isCopied(name) && !slices.ContainsFunc(installed, hasName) {
-				names = append(names, name)
-			}
+	for _, s := range lint.ListStatements(steps) {
+		name := s.Node.GetCreateExtensionStmt().GetExtname()
+		hasName := func(e scratchserver.Extension) bool { return e.Name == name }
+		if name != "" && isCopied(name) && !slices.ContainsFunc(installed, hasName) {
+			names = append(names, name)
 		}
 	}
 	return names
