@@ -1,9 +1,11 @@
 package bot
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 	"github.com/dbbot/dbbot/ops/state/storage"
 )
@@ -41,5 +43,16 @@ func TestCheckWithoutDataAddsNothingToTheCard(t *testing.T) {
 	t.Parallel()
 	if facts := (CardSupplement{CheckCount: 2}).cardFacts(approval.Request{}); facts.FollowUp != nil {
 		t.Errorf("follow-up = %+v, want none", facts.FollowUp)
+	}
+}
+
+func TestRehearsalOfOlderVersionStaysOnItsCard(t *testing.T) {
+	t.Parallel()
+	stored := `{"Rehearsal":{"Section":{"Title":"On real rows","Verdict":"bad","Summary":[{"Text":"41 s."}]}}}`
+	r := approval.Request{State: approval.Pending}
+
+	card := requests.CardView(r, ParseCardSupplement([]byte(stored)).cardFacts(r)).FormatText()
+	if !strings.Contains(card, "On real rows: 41 s.") {
+		t.Errorf("got\n%s\nwant the stored result", card)
 	}
 }
