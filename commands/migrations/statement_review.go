@@ -120,7 +120,11 @@ func (s *StatementReview) SwitchToBatches(hasBackup bool) (destroysValues bool) 
 	return m.MayDestroyInformation()
 }
 
-func (s StatementReview) Severity() ops.Severity { return s.preview.Verdict() }
+func (s StatementReview) Severity() ops.Severity { return s.propose().Verdict() }
+
+func (s StatementReview) propose() proposal.Proposal {
+	return proposal.New(proposal.Input{Target: s.preview.Target, Review: s.preview.Result})
+}
 
 // IsSevere reports whether the statement needs the approvals of a critical change.
 func (s StatementReview) IsSevere() bool { return s.preview.Harms.NeedsMoreApprovals() }
@@ -132,7 +136,7 @@ func (s StatementReview) FormatTitle(fallback string) string {
 
 // AddToCard adds the locks, the findings and the SQL to the details and to the short form.
 func (s StatementReview) AddToCard(view *answer.View, sql string) {
-	p := proposal.New(proposal.Input{Target: s.preview.Target, Review: s.preview.Result})
+	p := s.propose()
 	p.WayBack.Notes = s.preview.describeWayBack().Notes
 	if s.isInBatches {
 		p.Files[0].Lines = answer.NonEmptyLines("Each batch locks its rows for about a tenth of a second.")

@@ -87,8 +87,8 @@ func TestMergeLosesNoHarmAndWeakensNoDecision(t *testing.T) {
 }
 
 func TestZeroResultIsNotChecked(t *testing.T) {
-	if result := (Result{}); result.Verdict() != ops.Unknown || result.HasPassedRehearsal() {
-		t.Errorf("verdict = %s, passed = %t", result.Verdict(), result.HasPassedRehearsal())
+	if (Result{}).HasPassedRehearsal() {
+		t.Error("the zero result has passed a rehearsal")
 	}
 }
 

@@ -33,7 +33,8 @@ func TestOnlyStatementsOfLiveReleaseCauseWarning(t *testing.T) {
 		usage := compare.Usage{Calls: tt.calls, CallsOfAllRoles: tt.calls, Since: tt.countedSince}
 		failing := compare.LiveStatement{RecordedStatement: compare.RecordedStatement{ID: 7, Usage: usage}}
 
-		if got := reviewWithFailure(t, "SELECT 1", failing, tt.code).Verdict(); got != tt.want {
+		result := reviewWithFailure(t, "SELECT 1", failing, tt.code)
+		if got := max(ops.OK, result.Harms.WorstLevel()); got != tt.want {
 			t.Errorf("%s: got %s, want %s", name, got, tt.want)
 		}
 	}

@@ -41,24 +41,6 @@ type Evidence struct {
 	isNewDatabase bool
 }
 
-// Verdict returns the level of the worst harm. It is not OK if expected evidence is missing.
-func (r Result) Verdict() ops.Severity {
-	worst := max(ops.OK, r.Harms.WorstLevel())
-	if r.Gaps.Has(gap.Facts) {
-		return max(worst, ops.Warning)
-	}
-
-	isIncomplete := len(r.TracedSteps) == 0 || r.Gaps.FindMain() != nil
-	for step := range r.TracedSteps {
-		_, isUnchecked := r.FindUncheckedStatement(step)
-		isIncomplete = isIncomplete || isUnchecked
-	}
-	if isIncomplete {
-		return max(worst, ops.Unknown)
-	}
-	return worst
-}
-
 // ReplaceFindings lists the harms again, for a caller that knows more than the linter.
 func (r *Result) ReplaceFindings(findings []lint.Finding) {
 	r.Findings = findings

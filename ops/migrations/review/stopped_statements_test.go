@@ -67,7 +67,7 @@ func TestStatementIsLiveUnlessReadingsShowThatItStopped(t *testing.T) {
 			}
 
 			result := reviewWithReadings(t, "SELECT 1", newReportWithOldStatement(), code, newReadings(tt.past...))
-			if got := result.Verdict(); got != tt.want {
+			if got := max(ops.OK, result.Harms.WorstLevel()); got != tt.want {
 				t.Errorf("got %s, want %s", got, tt.want)
 			}
 			if got := result.Harms.OfDetector(harm.Statements).OfKind(harm.BreaksOlderCode); len(got) != 1 {

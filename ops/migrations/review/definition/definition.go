@@ -1,6 +1,6 @@
 // Package definition says how a migration changes existing functions, policies, views and triggers, line by line. It
 // judges nothing. The old definitions come from the real database, so each line has passed a Mask. Read definition.go
-// first, then lines.go and mask.go.
+// first, then difference.go and mask.go.
 package definition
 
 import (
