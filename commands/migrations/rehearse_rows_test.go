@@ -8,6 +8,8 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/migrations/proposal"
+	"github.com/dbbot/dbbot/commands/migrations/render"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
@@ -154,6 +156,7 @@ func TestCountedRowsReplaceTheirEstimates(t *testing.T) {
 		{update, lint.WrittenRows{}, "The rehearsal changed no row."},
 		{deletion, lint.WrittenRows{Deleted: 120}, "Data may be lost: It deletes 120 rows of orders."},
 		{deletion, lint.WrittenRows{}, "The rehearsal changed no row."},
+		{deletion, lint.WrittenRows{}, "Data may be lost: Rows of orders are deleted."}, // newer rows may match
 	} {
 		s := newLargeTableFixture(t, tt.sql)
 		s.Facts.EstimatedRows = map[string]int64{tt.sql: 540_000}
@@ -185,5 +188,47 @@ func TestOlderRowsDoNotReplaceCountOfPresentOnes(t *testing.T) {
 
 	if !strings.Contains(card.FormatText(), "Deletes 7 rows of orders.") {
 		t.Errorf("got\n%s\nwant the count", card.FormatText())
+	}
+}
+
+func TestQuickRehearsalKeepsWarningAboutLongTransactions(t *testing.T) {
+	s := NewMigrationFixture(t, planner.GolangMigrate, MigrationFiles)
+	s.Tools.Rehearsals = FakeRehearser{OnRows: rehearse.Observation{Steps: make([]rehearse.Step, 1)}, IsDisabled: true}
+
+	r := planRequest(t, s, "migrate up 1 orders")
+	result, _ := s.Tools.RehearseOnRows(t.Context(), r)
+	card := requests.CardView(r, requests.CardFacts{Rehearsal: result}).FormatText()
+	if want := "warning: For up to 2 seconds at a time"; !strings.Contains(card, want) {
+		t.Errorf("got\n%s\nwant %q", card, want)
+	}
+}
+
+func TestRehearsalOfStatementDoesNotCountItsRowsAgain(t *testing.T) {
+	s := newCardFixture(t)
+	observed := rehearse.Observation{WrittenRows: map[string]lint.WrittenRows{"public.orders": {Deleted: 7}}}
+	s.Tools.Rehearsals = FakeRehearser{OnRows: observed, IsDisabled: true}
+
+	r := approval.Request{Command: "run", Target: Orders, State: approval.Pending}
+	r.Plan = []byte(`{"sql": "DELETE FROM orders WHERE total < 0"}`)
+	result, _ := s.Tools.RehearseOnRows(t.Context(), r)
+	card := requests.CardView(r, requests.CardFacts{Rehearsal: result}).FormatText()
+	if !strings.Contains(card, "OK: On real rows") || strings.Contains(card, "7 rows") {
+		t.Errorf("got\n%s\nwant the time, and no count of an older copy", card)
+	}
+}
+
+func TestMeasurementKeepsTheButtonsOfHarms(t *testing.T) {
+	button := answer.Button{Name: "Run after release"}
+	card := render.BuildShort(proposal.Proposal{
+		Files: []proposal.File{{Name: "4_drop"}},
+		Harms: proposal.NewHarms(
+			proposal.Note{Sentence: answer.PlainText("A loss.")},
+			proposal.Note{Sentence: answer.PlainText("A wait."), Subject: proposal.LocksSubject},
+			proposal.Note{Buttons: []answer.Button{button}},
+		),
+	}, render.OnCard)
+
+	if loss := card.Parts[0].Section; len(loss.Buttons) != 1 {
+		t.Errorf("got %+v, want the button at the paragraph that no measurement replaces", loss)
 	}
 }

@@ -51,10 +51,13 @@ func describeChangedRows(r review.Result) (lines []answer.Text) {
 		return nil
 	}
 
-	for _, h := range r.Harms.WithRepeats() {
-		if h.Subject.Measure == harm.UpdatedRows && h.Amount.Rows > 0 {
-			lines = append(lines, answer.PlainText(h.Finding.Message))
-			written = ops.Subtract(written, []string{answer.WithoutPublicSchema(h.Finding.Table)})
+	numbered := ops.Filter(r.Harms.WithRepeats(), func(h harm.Harm) bool { return h.Amount.Rows > 0 })
+	identify := func(h harm.Harm) string { return fmt.Sprint(h.Finding.Step, h.Finding.Statement, h.Subject) }
+	for _, ofStatement := range ops.GroupBy(numbered, identify) {
+		f := ofStatement[0].Finding
+		written = ops.Subtract(written, []string{answer.WithoutPublicSchema(f.Table)})
+		if !ofStatement[0].Amount.IsMeasured { // otherwise its harm has the number
+			lines = append(lines, answer.PlainText(f.Message))
 		}
 	}
 	if len(written) > 0 {

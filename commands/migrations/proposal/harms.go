@@ -61,10 +61,14 @@ func ListHarms(r review.Result) (harms []Harm) {
 // a measurement can replace it.
 func omitRowEstimate(h harm.Harm) harm.Harm {
 	table := schema.DisplayName(h.Finding.Table)
-	if locksRows(h) {
+	switch {
+	case locksRows(h):
 		h.Finding.Message = "Writes to the changed rows of " + table + " wait until the commit."
-	} else if h.Subject.Measure == harm.UpdatedRows && !h.Amount.IsMeasured {
+	case h.Amount.IsMeasured:
+	case h.Subject.Measure == harm.UpdatedRows:
 		h.Finding.Message = "It overwrites values of " + table + "."
+	case h.Subject.Measure == harm.DeletedRows:
+		h.Finding.Message = "Rows of " + table + " are deleted."
 	}
 	return h
 }

@@ -203,8 +203,14 @@ func describeBlockedTables(r review.Result) []Harm {
 		return NewHarms(ops.Map(warnings, func(h harm.Harm) Note { return describeHarm(r, h) })...)
 	}
 
-	note := Note{Topic: RisksTopic, Level: warnings.WorstLevel(), Subject: LocksSubject}
-	note.Sentence = describeWaits(tables, estimateWait(tables))
+	note := Note{Topic: RisksTopic, Level: warnings.WorstLevel()}
+	if longest, isKnown := findLongestWait(tables); isKnown && longest < time.Second {
+		// The harm is that others queue while the run waits for its lock, which no rehearsal measures.
+		note.Sentence = describeWaits(tables, "up to 2 seconds at a time")
+	} else {
+		note.Sentence = describeWaits(tables, estimateWait(tables))
+		note.Subject = LocksSubject
+	}
 	for _, group := range ops.GroupBy(tables, blockedTable.describeHold) {
 		names := answer.LiteralNames(listTableNames(group))
 		note.Details = append(note.Details, answer.Textf("%v: %s", names, group[0].describeHold()))
@@ -263,8 +269,6 @@ func describeWaits(tables []blockedTable, duration string) answer.Text {
 // estimateWait returns the time of the longest lock.
 func estimateWait(tables []blockedTable) string {
 	switch longest, isKnown := findLongestWait(tables); {
-	case isKnown && longest < time.Second: // the harm is that others queue while the run waits for its lock
-		return "up to 2 seconds at a time"
 	case isKnown:
 		return wording.FormatApproximateDuration(longest)
 	case longest >= lint.MinWarningWait:

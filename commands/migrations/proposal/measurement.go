@@ -54,8 +54,10 @@ func NewMeasurement(in MeasuredInput) Measurement {
 	}
 
 	m.Trial = offerNewerRows(describeSuccessOnRows(in), in)
-	m.Facts = slices.Concat(m.Facts, describeMeasuredHarms(harms), describeMeasuredWaits(harms, o))
-	if o.WrittenRows != nil {
+	m.Facts = append(m.Facts, describeMeasuredWaits(harms, o)...)
+	m.Facts = append(m.Facts, ops.Map(harms.OfKind(harm.BreaksQueries), describeMeasuredHarm)...)
+	if o.WrittenRows != nil && in.Request.Command != command.RunInfo.Path { // whose card counts the present rows
+		m.Facts = append(m.Facts, ops.Map(harms.OfKind(harm.LosesData), describeMeasuredHarm)...)
 		m.Facts = append(m.Facts, NewHarms(Note{Subject: ChangedRowsSubject, Sentence: describeMeasuredRows(harms)})...)
 	}
 
@@ -67,28 +69,16 @@ func NewMeasurement(in MeasuredInput) Measurement {
 	return m
 }
 
-// describeMeasuredHarms names the deleted rows, and the queries that only fail when they read a row.
-func describeMeasuredHarms(harms harm.List) (described []Harm) {
-	for _, h := range harms {
-		note := Note{Level: h.Level, Subject: h.Subject.String()}
-		forecast := ""
-		switch {
-		case h.Kind == harm.BreaksQueries:
-			note.Topic = queriesOnRowsTopic
-			note.Label = queriesOnRowsTopic.Title
-			note.Sentence = describeAccessFailures(h)
-			forecast = "breaks queries"
-		case h.Kind == harm.LosesData:
-			note.Topic = DataLossTopic
-			note.Label = findConsequence(h).label
-			note.Sentence = answer.Textf("It deletes %s.", describeAmount(h))
-			forecast = findConsequence(h).forecast
-		case h.Subject.Measure != harm.DeletedRows:
-			continue
-		}
-		described = append(described, Harm{Note: note, Forecast: forecast})
+// describeMeasuredHarm is for deleted rows, and for queries that only fail when they read a row.
+func describeMeasuredHarm(h harm.Harm) Harm {
+	note := Note{Topic: queriesOnRowsTopic, Label: queriesOnRowsTopic.Title, Level: h.Level}
+	if h.Kind == harm.BreaksQueries {
+		note.Sentence = describeAccessFailures(h)
+	} else {
+		note = Note{Topic: DataLossTopic, Label: findConsequence(h).label, Level: h.Level, Subject: h.Subject.String()}
+		note.Sentence = answer.Textf("It deletes %s.", describeAmount(h))
 	}
-	return described
+	return Harm{Note: note, Forecast: findConsequence(h).forecast}
 }
 
 // describeMeasuredRows omits the deleted rows, which are harms.

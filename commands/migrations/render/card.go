@@ -133,6 +133,7 @@ func BuildParagraphs(notes []proposal.Note, reader Reader) []*answer.Section {
 func buildParagraphs(notes []proposal.Harm, reader Reader) (paragraphs []*answer.Section) {
 	var previous proposal.Note
 	last := &answer.Section{}
+	permanent := last // the last paragraph that no measurement replaces
 	for _, note := range notes {
 		var lines []answer.Text
 		if !reader.IsOnCard {
@@ -157,8 +158,11 @@ func buildParagraphs(notes []proposal.Harm, reader Reader) (paragraphs []*answer
 			previous = note.Note
 		}
 
+		if last.Subject == "" {
+			permanent = last
+		}
+		permanent.Buttons = append(permanent.Buttons, note.Buttons...)
 		last.Lines = append(last.Lines, lines...)
-		last.Buttons = append(last.Buttons, note.Buttons...)
 		last.Forecast = cmp.Or(last.Forecast, note.Forecast)
 	}
 	return paragraphs
