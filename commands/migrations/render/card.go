@@ -147,7 +147,7 @@ func buildParagraphs(notes []proposal.Harm, reader Reader) (paragraphs []*answer
 			}
 			isSameKind := note.Topic == previous.Topic && note.Level == previous.Level &&
 				note.Subject == previous.Subject
-			if isSameKind && len(last.Lines)+len(lines)+2 <= maxParagraphLines {
+			if isSameKind && len(paragraphs) > 0 && len(last.Lines)+len(lines)+2 <= maxParagraphLines {
 				last.Lines = append(last.Lines, sentence)
 			} else {
 				last = answer.Paragraph(note.Level, sentence)
