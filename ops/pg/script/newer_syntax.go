@@ -68,7 +68,7 @@ func parseNewerSyntax(sql string) (n *pg_query.Node, needsVersion int) {
 func (s syntaxReplacement) replaceOutsideLiterals(sql string) string {
 	var b strings.Builder
 	written := 0
-	for _, match := range s.pattern.FindAllStringSubmatchIndex(maskLiterals(sql), -1) {
+	for _, match := range s.pattern.FindAllStringSubmatchIndex(MaskLiterals(sql), -1) {
 		b.WriteString(sql[written:match[0]])
 		b.Write(s.pattern.ExpandString(nil, s.replacement, sql, match))
 		written = match[1]
@@ -76,8 +76,8 @@ func (s syntaxReplacement) replaceOutsideLiterals(sql string) string {
 	return b.String() + sql[written:]
 }
 
-// maskLiterals returns a text of the same length, without the content of strings and comments.
-func maskLiterals(sql string) string {
+// MaskLiterals returns a text of the same length, without the content of strings and comments.
+func MaskLiterals(sql string) string {
 	return sqltree.ReplaceTokens(sql, func(kind ops.SQLTokenKind, token string) string {
 		if kind == ops.SQLBlank || kind == ops.SQLString {
 			return strings.Repeat(" ", len(token))
@@ -94,7 +94,7 @@ var virtualOrStored = lazyregexp.New(`(?i)^\s*(virtual|stored)?\b`)
 // Since PostgreSQL 18, a generated column is virtual unless it is STORED.
 func removeVirtualColumns(sql string) string {
 	for from := 0; ; {
-		masked := maskLiterals(sql)
+		masked := MaskLiterals(sql)
 		match := generatedColumn.FindStringIndex(masked[from:])
 		if match == nil {
 			return sql

@@ -186,7 +186,7 @@ func (s *splitter) parseEachStatement(statements []scannedStatement) error {
 		added := &s.statements[len(s.statements)-1]
 		added.NeedsVersion = needsVersion
 		if needsVersion > 0 {
-			added.MovesPartitionRows = partitionMove.MatchString(maskLiterals(added.Text))
+			added.MovesPartitionRows = partitionMove.MatchString(MaskLiterals(added.Text))
 		}
 	}
 	return nil

@@ -121,7 +121,8 @@ func (j *judgedStatement) commitsInLoop() bool {
 		return false
 	}
 
-	code := removeStringsAndComments(script.FindOption(block.Node.GetDoStmt().GetArgs(), "as").GetArg().GetString_().GetSval())
+	body := script.FindOption(block.Node.GetDoStmt().GetArgs(), "as").GetArg().GetString_().GetSval()
+	code := script.MaskLiterals(body)
 	return commitInLoop.MatchString(code) && !otherCode.MatchString(code)
 }
 

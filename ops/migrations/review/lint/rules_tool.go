@@ -114,19 +114,10 @@ func (j *judgedStatement) rehearsalShowsEffectOf(body string) bool {
 	}
 
 	body = guardOfBlock.ReplaceAllString(body, "")
-	code := removeStringsAndComments(body)
+	code := script.MaskLiterals(body)
 	readsRows := slices.ContainsFunc(tableSource.FindAllString(code, -1), func(source string) bool { return !catalogueSource.MatchString(source) })
 	isCompared := !rowChange.MatchString(body) && !dynamicExecute.MatchString(comparedExecute.ReplaceAllString(body, ""))
 	return !readsRows && (isCompared || j.onlyEditsFunctions(body, code))
-}
-
-func removeStringsAndComments(body string) string {
-	return sqltree.ReplaceTokens(body, func(kind ops.SQLTokenKind, token string) string {
-		if kind == ops.SQLString || kind == ops.SQLBlank {
-			return " "
-		}
-		return token
-	})
 }
 
 // onlyEditsFunctions reports whether a DO block runs the changed text of a function, and locked no table in the rehearsal. code is its

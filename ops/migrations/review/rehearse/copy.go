@@ -19,6 +19,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/snapshot"
 	"github.com/dbbot/dbbot/ops/pg/catalog"
 	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 )
 
 // scratchCopy is a database in which files may run. A site makes it.
@@ -120,7 +121,7 @@ func (s *scratchCopy) complete(ctx context.Context) (snapshot.Schema, error) {
 
 	err = s.missing.findNames(ctx, s.job.real, before, names, roles)
 	if err == nil && len(s.missing.emptyTables) > 0 {
-		s.missing.tablesWithTriggers, err = readStrings(ctx, s.conn, tablesWithTriggersSQL)
+		s.missing.tablesWithTriggers, err = relation.QueryTexts(ctx, s.conn, tablesWithTriggersSQL)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("missing objects: %w", err)
@@ -305,11 +306,6 @@ func queueVisit[T any](batch *pgx.Batch, sql string, visit func(T)) {
 	})
 }
 
-func readStrings(ctx context.Context, conn *pgx.Conn, sql string, args ...any) ([]string, error) {
-	rows, _ := conn.Query(ctx, sql, args...) // CollectRows has the error
-	return pgx.CollectRows(rows, pgx.RowTo[string])
-}
-
 // A materialized view cannot be read after a restore without rows. Its query may generate any number of rows, even from
 // empty tables, so it runs only if the files can lead to that view.
 
@@ -341,7 +337,7 @@ func (s *scratchCopy) fillNeededViews(ctx context.Context) error {
 		return nil
 	}
 
-	names, err := readStrings(ctx, s.conn, unfilledViewsSQL)
+	names, err := relation.QueryTexts(ctx, s.conn, unfilledViewsSQL)
 	if err != nil || len(names) == 0 {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/migrations/review/probe"
+	"github.com/dbbot/dbbot/ops/pg/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/pg/script"
 	"github.com/dbbot/dbbot/ops/pg/sqltree"
 )
@@ -143,9 +144,8 @@ var (
 	// changedByVersions matches messages about features that newer versions have extended.
 	changedByVersions = lazyregexp.New(`_not_null"|partitioned table "|generated column`)
 	// systemRelation matches what may be a table of PostgreSQL, of Supabase or of an extension.
-	systemRelation = lazyregexp.New(`(?i)\bpg_\w+|` +
-		`\b(information_schema|auth|storage|realtime|vault|net|cron|extensions|supabase_\w+)"?\."?\w+\b"?($|[^("])`)
-	quotedName = lazyregexp.New(`"(?:[^".]+\.)?([^"]+)"`)
+	systemRelation = lazyregexp.New(`(?i)\bpg_\w+|\b` + ownership.SystemSchemaPattern + `"?\."?\w+\b"?($|[^("])`)
+	quotedName     = lazyregexp.New(`"(?:[^".]+\.)?([^"]+)"`)
 )
 
 // judgeRefusal returns a severe finding only if every database with this history would refuse the statement.

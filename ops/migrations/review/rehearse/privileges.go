@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 )
 
 //go:embed rights.sql
@@ -47,7 +48,7 @@ func (r *rehearsal) createMissingRoles(ctx context.Context, conn *pgx.Conn) erro
 		return err
 	}
 
-	commands, err := readStrings(ctx, conn, membershipCommandsSQL, roleComment, marshalRoles(roles))
+	commands, err := relation.QueryTexts(ctx, conn, membershipCommandsSQL, roleComment, marshalRoles(roles))
 	if err == nil {
 		err = tryCommands(ctx, conn, commands)
 	}

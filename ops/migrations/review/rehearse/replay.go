@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/dbbot/dbbot/ops/migrations/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 
@@ -110,7 +111,7 @@ func (r *replayRun) createDatabase(ctx context.Context) (err error) {
 		return err
 	}
 
-	r.creatableExtensions, err = readStrings(ctx, r.db.conn, creatableExtensionsSQL)
+	r.creatableExtensions, err = relation.QueryTexts(ctx, r.db.conn, creatableExtensionsSQL)
 	if err != nil {
 		return err
 	}

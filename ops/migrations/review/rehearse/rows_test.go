@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/review/gap"
 	"github.com/dbbot/dbbot/ops/pg/scratchdb"
 	"github.com/dbbot/dbbot/ops/pg/toolhistory"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -246,7 +247,8 @@ func TestRolesForAnotherServerIncludeFirstSuperuser(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	_, ownerURL := clustertest.NewRole(t, url, "owner", "")
-	roles, err := readStrings(t.Context(), clustertest.Connect(t, ownerURL), "SELECT rolname FROM ("+rolesSQL+") r", "")
+	owner := clustertest.Connect(t, ownerURL)
+	roles, err := relation.QueryTexts(t.Context(), owner, "SELECT rolname FROM ("+rolesSQL+") r", "")
 	if first := clustertest.QueryText(t, url, "SELECT pg_get_userbyid(10)::text"); !slices.Contains(roles, first) {
 		t.Errorf("roles = %q, %v, want %s among them", roles, err, first)
 	}

@@ -18,6 +18,9 @@ const providerRolePattern = `^(supabase_([a-z]+_)?admin|pgbouncer|rdsadmin|cloud
 const reservedSchemaPattern = `^(pg_.*|information_schema|supabase_functions|` +
 	StateSchema + `|` + RecordSchema + `|` + supabaseHistorySchema + `)$`
 
+// SystemSchemaPattern matches the usual schemas of PostgreSQL, Supabase and extensions, if no server can be asked.
+const SystemSchemaPattern = `(information_schema|auth|storage|realtime|vault|net|cron|extensions|supabase_\w+)`
+
 // defaultSchema is always the application's. Before PostgreSQL 15, the provider's superuser may own it.
 const defaultSchema = "public"
 
