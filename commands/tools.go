@@ -171,7 +171,7 @@ func newRowTools(s Services, t Tools) rows.Tools {
 		Queries:        s.QueryChecks,
 		BackupEditor:   s.BackupEditor,
 		FindCopy:       t.Restores.FindTemporaryCopy,
-		RecoveryPoints: t.Migrations,
+		RecoveryPoints: t.Migrations.NewPointTaker(),
 		Migrations:     t.Migrations,
 	}
 }

@@ -14,6 +14,12 @@ import (
 // StatusFetchWait is how long a status waits for the newest commit. The fetch then goes on for the next status.
 const StatusFetchWait = 1500 * time.Millisecond
 
+// OptionalReadTimeout keeps a store, a provider or another database that hangs from using up the deadline of a plan.
+const OptionalReadTimeout = 30 * time.Second
+
+// OutcomeReadTimeout limits reading the state after a run. The run may have used up its time, or been cancelled.
+const OutcomeReadTimeout = 10 * time.Second
+
 type FolderLoader func() (planner.MigrationSet, error)
 
 // folderLoads lets concurrent readers of a folder share one reading. If the disk hangs, only one thread waits for it

@@ -112,12 +112,12 @@ func getStep(s apply.PreparedStep) planner.Step { return s.Step }
 
 // listPolicyRefusals returns the reasons why the policy allows nobody to request this migration now.
 func (m migrationPreview) listPolicyRefusals() (reasons []string) {
-	for _, err := range []error{m.backup.checkFulfilled(), checkReadableSQL(ops.Map(m.steps, getStep), m.backup.rule)} {
+	for _, err := range []error{m.backup.CheckFulfilled(), checkReadableSQL(ops.Map(m.steps, getStep), m.backup.Rule)} {
 		if err != nil {
 			reasons = append(reasons, answer.ErrorText(err))
 		}
 	}
-	if closed, opens, err := m.backup.rule.Windows.IsClosed(m.backup.now); closed && err == nil {
+	if closed, opens, err := m.backup.Rule.Windows.IsClosed(m.backup.Now); closed && err == nil {
 		reasons = append(reasons, "The policy allows no migrations until "+
 			opens.Format("Monday, 2 January, 15:04")+" ("+opens.Location().String()+").")
 	}
@@ -300,7 +300,7 @@ func (t Tools) readOtherDatabases(ctx context.Context, planned *migrationPreview
 	}
 	others := slices.DeleteFunc(t.listOthersWithSameFolder(planned.Target), ops.Target.IsProduction)
 
-	ctx, cancel := context.WithTimeout(ctx, optionalReadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, command.OptionalReadTimeout)
 	defer cancel()
 	return ops.MapParallel(others[:min(len(others), maxOtherDatabases)], func(other ops.Target) otherDatabase {
 		_, history, err := t.Migrator.ReadHistory(ctx, other.Database)
@@ -363,7 +363,7 @@ func (m migrationPreview) describeRunOn(other otherDatabase) (ops.Severity, answ
 	}
 
 	files := ops.Plural(len(m.steps), "this file", "these files")
-	plannedAt := answer.MomentSpan(m.backup.now) // a card stays while the other database goes on
+	plannedAt := answer.MomentSpan(m.backup.Now) // a card stays while the other database goes on
 	switch {
 	case len(missing) == len(m.steps):
 		return ops.NoSeverity, answer.Textf("had not applied %s by %v.", files, plannedAt)

@@ -182,7 +182,7 @@ func (t Tools) readStatementReadings(ctx context.Context, target ops.Target) []t
 		return nil
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, optionalReadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, command.OptionalReadTimeout)
 	defer cancel()
 	readings, err := t.Readings.ListAllStatementReadings(ctx, target.Database)
 	if err != nil {
@@ -193,7 +193,7 @@ func (t Tools) readStatementReadings(ctx context.Context, target ops.Target) []t
 
 // readLiveApps omits the applications of the database that have no release yet.
 func (t Tools) readLiveApps(ctx context.Context, target ops.Target) (code review.LiveCode) {
-	ctx, cancel := context.WithTimeout(ctx, optionalReadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, command.OptionalReadTimeout)
 	defer cancel()
 	for _, app := range command.FindAppsOfDatabase(t.Apps, target) {
 		if t.Databases[target.Database].Migrations.Repository == nil {

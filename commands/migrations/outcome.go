@@ -336,7 +336,7 @@ func (d DatabaseMigrations) historyRepairChoices(wasGoingUp bool) []repairChoice
 // migrationRepairSection shows the possible states after a failed run, with buttons that record them. It returns nil if no migration has
 // failed, or if the history cannot be read.
 func (t Tools) migrationRepairSection(ctx context.Context, alias string) *answer.Section {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), outcomeReadTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), command.OutcomeReadTimeout)
 	defer cancel()
 	s, err := t.ReadDatabaseMigrations(ctx, ops.Target{Database: alias})
 	if err != nil || len(s.Status.Failed) == 0 {

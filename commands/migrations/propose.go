@@ -5,15 +5,13 @@ import (
 	"context"
 	"fmt"
 	"sync"
-	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations/proposal"
+	"github.com/dbbot/dbbot/commands/migrations/recovery"
 	"github.com/dbbot/dbbot/commands/migrations/render"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/models"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
@@ -22,12 +20,9 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/review/harm"
 	"github.com/dbbot/dbbot/ops/migrations/runner"
 	"github.com/dbbot/dbbot/ops/pg/script"
-	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 	"github.com/dbbot/dbbot/ops/rules/approval"
-	"github.com/dbbot/dbbot/ops/rules/policy"
 	"github.com/dbbot/dbbot/ops/status/problem"
 	"github.com/dbbot/dbbot/ops/status/trend"
-	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
 // proposeMigration is the way from the files to their verdict, for a card, a plan and a pull request. After an error,
@@ -101,7 +96,7 @@ func (t Tools) reviewSteps(
 	request := t.buildReviewRequest(ctx, session, m, wanted)
 	ops.RunParallel(
 		func() { m.Result, err = review.Run(ctx, request) },
-		func() { m.backup = t.readBackupRequirement(ctx, m.Target, risk) },
+		func() { m.backup = t.NewPointTaker().ReadRequirement(ctx, m.Target, risk) },
 		func() { request.ReadLiveCode() },
 		func() { m.otherDatabases = t.readOtherDatabases(ctx, m) })
 	if err != nil {
@@ -131,9 +126,9 @@ func (t Tools) chooseWayBack(ctx context.Context, m *migrationPreview, wanted wa
 	m.mayOverwrite = m.MayOverwriteValues() || (m.MayDestroyInformation() && !m.willHaveUndo(wanted))
 	m.adaptReviewToUndo()
 	if m.needsBackup() {
-		t.requireRecoveryPointForLoss(ctx, m.Target, &m.backup)
+		t.NewPointTaker().RequirePointForLoss(ctx, m.Target, &m.backup)
 	}
-	m.noteOmittedRows()
+	m.backup.NoteOmittedRows(m.Result)
 }
 
 func (t Tools) buildReviewRequest(
@@ -207,16 +202,16 @@ type stepChooser func(planner.Status, wantedSteps) ([]planner.Step, error)
 // MigrationPlan is what people approve: the files with their checksums, their order, how each one runs, and on which server. The
 // sizes and the use of the tables may change before the run, so they are only in the view.
 type MigrationPlan struct {
-	Alias         string               `json:"alias"` // the database's name in the configuration
-	SystemID      string               `json:"system"`
-	Database      string               `json:"database"`
-	HistorySchema string               `json:"schema"` // of the migration tool's table
-	Tool          planner.Tool         `json:"tool"`
-	From          string               `json:"from"`
-	To            string               `json:"to"`
-	Backup        string               `json:"backup"` // see plannedBackup
-	Steps         []plannedStep        `json:"steps"`
-	RestorePoint  *plannedRestorePoint `json:"point,omitempty"` // the provider creates it before the run; nil if none is required
+	Alias         string                 `json:"alias"` // the database's name in the configuration
+	SystemID      string                 `json:"system"`
+	Database      string                 `json:"database"`
+	HistorySchema string                 `json:"schema"` // of the migration tool's table
+	Tool          planner.Tool           `json:"tool"`
+	From          string                 `json:"from"`
+	To            string                 `json:"to"`
+	Backup        string                 `json:"backup"` // see recovery.Plan
+	Steps         []plannedStep          `json:"steps"`
+	RestorePoint  *recovery.PlannedPoint `json:"point,omitempty"` // nil if none is required
 
 	Undo string `json:"undo,omitempty"` // undoPromised, undoSkipped or empty
 
@@ -258,7 +253,7 @@ type migrationPreview struct {
 	review.Result
 
 	waitingSteps   []apply.PreparedStep // see splitWaitingSteps
-	backup         backupRequirement
+	backup         recovery.BackupRequirement
 	mayOverwrite   bool            // never for an Undo or a statement whose rows dbbot saves itself
 	usedColumns    []models.Column // by the new code
 	commitEnds     []string        // the last migrations of the commits that wait
@@ -270,6 +265,10 @@ type migrationPreview struct {
 	undo          undoPreview
 
 	proposal proposal.Proposal // the result of decide
+}
+
+func (m MigrationPlan) getRecovery() recovery.Plan {
+	return recovery.Plan{Backup: m.Backup, RestorePoint: m.RestorePoint}
 }
 
 // prepareStepsIfUnchanged finds the files of the plan in a folder that was read again. It fails if a file is missing or has changed.
@@ -304,26 +303,4 @@ func (m MigrationPlan) prepareStepsIfUnchanged(set planner.MigrationSet) ([]appl
 		prepared[i].IndexesToRemove = m.Steps[i].IndexesToRemove
 	}
 	return prepared, nil
-}
-
-type plannedRestorePoint struct {
-	Service string                 `json:"service"`
-	Kind    restorepoint.PointKind `json:"kind"`
-}
-
-// backupRequirement is what the policy requires before a migration, and what there is.
-type backupRequirement struct {
-	database        string
-	rule            policy.Rule
-	isOnlyForLoss   bool // rule.Backup is not from the policy, so it does not replace the policy's other requirements
-	hasStore        bool
-	verifyPolicy    string                  // the setting verify; empty without a store
-	newestVerified  *backup.Backup          // nil if there is none
-	lackedTables    backup.OmittedTables    // the plan affects them, and newestVerified leaves out their rows
-	displacedCopies []backup.ID             // they make room in dbbot's own folder
-	localCopyErr    error                   // why dbbot's own folder cannot replace the missing store
-	storeError      error                   // why the newest backup is unknown
-	restorePoint    backups.ProviderBackups // the restore point that the provider will create
-	now             time.Time
-	advisor         hostvar.Advisor
 }

@@ -221,7 +221,7 @@ func (t Tools) addWaitingReleases(ctx context.Context, outcome *answer.View, tar
 		return
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, outcomeReadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, command.OutcomeReadTimeout)
 	defer cancel()
 	branch := t.ReadFilesOfCommit(ctx, target, "")
 

@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations/proposal"
+	"github.com/dbbot/dbbot/commands/migrations/recovery"
 	"github.com/dbbot/dbbot/commands/migrations/render"
 	"github.com/dbbot/dbbot/commands/migrations/wording"
 	"github.com/dbbot/dbbot/commands/requests"
@@ -72,7 +73,7 @@ func describeMigrationDifference(approvedPlan, newPlan MigrationPlan) string {
 	switch { // these come last, because a changed file can cause them
 	case newPlan.DestroysValues && !approvedPlan.DestroysValues:
 		return "Since the approval, the application has written values that this would destroy."
-	case approvedPlan.Backup != newPlan.Backup && newPlan.Backup == impossibleBackup:
+	case approvedPlan.Backup != newPlan.Backup && newPlan.Backup == recovery.ImpossibleBackup:
 		return "No copy is possible now, and the approved card did not say so."
 	case approvedPlan.Backup != newPlan.Backup:
 		return "The plan now requires another backup than at the approval."
@@ -90,7 +91,7 @@ func (m migrationChange) planAndRehearseMigration(ctx context.Context, wanted wa
 	if err != nil {
 		return command.PlannedChange[MigrationPlan]{}, err
 	}
-	err = cmp.Or(a.seen.Err, a.backup.checkFulfilled(), a.adviseOnRepeatedFile(a.checkCanSucceed()))
+	err = cmp.Or(a.seen.Err, a.backup.CheckFulfilled(), a.adviseOnRepeatedFile(a.checkCanSucceed()))
 	if err == nil {
 		err = harmstore.SaveReview(ctx, m.tools.TaskRecords, wanted.target.Database, a.Result)
 	}
@@ -126,9 +127,15 @@ func (m migrationChange) planAndRehearseMigration(ctx context.Context, wanted wa
 
 func (m migrationPreview) buildPlan() MigrationPlan {
 	p := MigrationPlan{
-		Alias: m.Target.Database, SystemID: m.server.System, Database: m.server.Database, HistorySchema: m.server.Schema, Tool: m.Set.Tool,
-		From: m.steps[0].Step.From, To: m.steps[len(m.steps)-1].Step.To,
-		Backup: m.backup.plannedBackup(), RestorePoint: plannedPointOf(m.backup.restorePoint),
+		Alias:         m.Target.Database,
+		SystemID:      m.server.System,
+		Database:      m.server.Database,
+		HistorySchema: m.server.Schema,
+		Tool:          m.Set.Tool,
+		From:          m.steps[0].Step.From,
+		To:            m.steps[len(m.steps)-1].Step.To,
+		Backup:        m.backup.ToPlan().Backup,
+		RestorePoint:  m.backup.ToPlan().RestorePoint,
 
 		Values:           m.undo.choices.Values,
 		AppliesDeletions: m.undo.choices.AppliesDeletions,
@@ -177,19 +184,18 @@ func (m migrationChange) createRecoveryPointAndMigrate(
 		Steps:    steps,
 		Progress: progress,
 	}
-	if view, err := plan.recovery().AwaitTablesFirst(ctx, m.tools.Migrator, &run); err != nil {
+	if view, err := AwaitTablesFirst(ctx, plan.getRecovery(), m.tools.Migrator, &run); err != nil {
 		return view, err
 	}
 	undo := newUndoRun(request, plan, stored)
 	if err := m.tools.observeUndo(ctx, &undo, steps); err != nil {
 		return answer.View{}, err
 	}
-	recoveryPoint, err := m.tools.createRecoveryPoint(ctx, request, plan.Alias, plan.recovery(), "Nothing was migrated", progress)
+	recoveryPoint, err := m.tools.NewPointTaker().CreatePoint(
+		ctx, request, plan.Alias, plan.getRecovery(), "Nothing was migrated", progress)
 	if err != nil && ctx.Err() != nil { // a backup that failed by itself reports its own error
-		return answer.View{
-			Title: "Nothing was migrated",
-			Lead:  answer.PlainText("This was stopped before the backup or restore point was ready."),
-		}, err
+		lead := answer.PlainText("This was stopped before the backup or restore point was ready.")
+		return answer.View{Title: "Nothing was migrated", Lead: lead}, err
 	}
 	if err != nil {
 		return answer.View{}, err
@@ -201,11 +207,11 @@ func (m migrationChange) createRecoveryPointAndMigrate(
 	changedNothing := hasFinishedNone && report.Failure != nil && report.Failure.NothingRemains
 	hasBegunNone := hasFinishedNone && report.Failure == nil
 	mayHaveEffect := (!changedNothing && !hasBegunNone) || errors.Is(err, ops.ErrOutcomeUnclear)
-	if m.tools.RequiredBackups.PruneLocalCopies(ctx, recoveryPoint.taken, mayHaveEffect) {
-		recoveryPoint.taken = backup.Backup{}
+	if m.tools.RequiredBackups.PruneLocalCopies(ctx, recoveryPoint.Taken, mayHaveEffect) {
+		recoveryPoint.Taken = backup.Backup{}
 	}
 	if hasBegunNone {
-		return BuildBlockedView(plan.Alias, report).WithNotes(recoveryPoint.backupNotes()...), err
+		return BuildBlockedView(plan.Alias, report).WithNotes(recoveryPoint.ListNotes()...), err
 	}
 
 	view := buildRunView(request, files.Set, plan, steps, report, err)
@@ -232,7 +238,7 @@ func (m migrationChange) createRecoveryPointAndMigrate(
 	if changedNothing { // so nobody should replace the live data
 		return view, err
 	}
-	return recoveryPoint.addRecoverySection(view, plan.Alias), err
+	return recoveryPoint.AddSection(view, plan.Alias), err
 }
 
 // buildRunView says what a run has done, without what people can do next.
@@ -305,7 +311,8 @@ func (m migrationChange) endAndInspectOrphanedRun(
 		view.AddSection(answer.Section{ID: "unfinished_index", Title: index, Severity: ops.Warning, Summary: summary})
 	}
 	if result.Outcome != apply.NoStepDone {
-		view = m.tools.AddOrphanedRecoveryPoint(ctx, request, plan.Alias, plan.recovery(), view)
+		point := m.tools.NewPointTaker().FindPoint(ctx, request, plan.Alias, plan.getRecovery())
+		view = point.AddSection(view, plan.Alias)
 	}
 	var rowResults []*answer.Section
 	if plan.Steps[0].Down {

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/migrations/proposal"
+	"github.com/dbbot/dbbot/commands/migrations/recovery"
 	"github.com/dbbot/dbbot/commands/migrations/render"
 	"github.com/dbbot/dbbot/commands/migrations/wording"
 	"github.com/dbbot/dbbot/ops"
@@ -23,7 +23,6 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/review/summary"
 	"github.com/dbbot/dbbot/ops/pg/effects"
 	"github.com/dbbot/dbbot/ops/pg/script"
-	"github.com/dbbot/dbbot/ops/rules/approval"
 )
 
 // StatementStepName replaces the name of a migration in messages about a statement outside of migrations.
@@ -57,7 +56,8 @@ func ReviewStatement(
 		return StatementReview{}, err
 	}
 
-	preview := migrationPreview{DatabaseMigrations: DatabaseMigrations{Target: target, server: server}, steps: steps, Result: result}
+	state := DatabaseMigrations{Target: target, server: server}
+	preview := migrationPreview{DatabaseMigrations: state, steps: steps, Result: result}
 	if step.Script.Statements[0].Kind() == script.KindRows { // no data is lost, because dbbot stores the old rows
 		preview.ReplaceFindings(slices.DeleteFunc(preview.Findings, func(f lint.Finding) bool {
 			return f.LosesData || f.Rule == lint.SideEffectsRule // the card of a statement has its own list of triggers
@@ -144,60 +144,21 @@ func (s StatementReview) AddToCard(view *answer.View, sql string) {
 	render.AddStatement(view, p, sql)
 }
 
-// PlanStatementRecovery chooses the backup or the restore point for a statement that may lose data, and adds it to
+// PlanRecovery chooses the backup or the restore point for a statement that may lose data, and adds it to
 // the review. The result is zero for all other statements.
-func (t Tools) PlanStatementRecovery(ctx context.Context, s *StatementReview, risk ops.Risk) (RecoveryPlan, error) {
+func (s *StatementReview) PlanRecovery(
+	ctx context.Context, t recovery.Taker, risk ops.Risk,
+) (recovery.Plan, error) {
 	p := &s.preview
 	if !p.needsBackup() {
-		return RecoveryPlan{}, nil
+		return recovery.Plan{}, nil
 	}
 
-	p.backup = t.readBackupRequirement(ctx, p.Target, risk)
-	p.backup.rule.RequireBackup = 0 // it applies only to migrations
-	t.requireRecoveryPointForLoss(ctx, p.Target, &p.backup)
-	p.noteOmittedRows()
-	plan := RecoveryPlan{Backup: p.backup.plannedBackup(), RestorePoint: plannedPointOf(p.backup.restorePoint)}
-	return plan, p.backup.checkFulfilled()
-}
-
-// RunAfterRecoveryPoint calls run only if the recovery point could be created, and adds that point to the result.
-func (t Tools) RunAfterRecoveryPoint(
-	ctx context.Context, r approval.Request, alias string, p RecoveryPlan, progress ops.Progress,
-	run func() (answer.View, error),
-) (answer.View, error) {
-	point, err := t.createRecoveryPoint(ctx, r, alias, p, "Nothing was run", progress)
-	if err != nil {
-		return answer.View{}, err
-	}
-
-	view, err := run()
-	t.RequiredBackups.PruneLocalCopies(ctx, point.taken, true) // a failed statement may have committed a part
-	if err != nil {
-		return view.WithNotes(point.backupNotes()...), err
-	}
-	return point.addRecoverySection(view, alias), nil
-}
-
-// AddOrphanedRecoveryPoint adds the recovery point that a dead process has created to the result of its run.
-func (t Tools) AddOrphanedRecoveryPoint(
-	ctx context.Context, r approval.Request, alias string, p RecoveryPlan, view answer.View,
-) answer.View {
-	return t.findRecoveryPoint(ctx, r, alias, p).addRecoverySection(view, alias)
-}
-
-// DescribeRecoveryPoint names the backup or the restore point of an earlier request. It is nil if there is none now.
-func (t Tools) DescribeRecoveryPoint(
-	ctx context.Context, r approval.Request, alias string, p RecoveryPlan,
-) answer.Text {
-	switch found := t.findRecoveryPoint(ctx, r, alias, p); {
-	case found.taken.ID != "":
-		return answer.Textf("The backup %v from before %s has the old values.",
-			backups.LiteralBackupID(found.taken.ID), r.ID)
-	case found.past.Service != "":
-		return answer.Textf("The restore point from before %s has the old values: %v.",
-			r.ID, backups.DescribePoint(found.restorePoint))
-	}
-	return nil
+	p.backup = t.ReadRequirement(ctx, p.Target, risk)
+	p.backup.Rule.RequireBackup = 0 // it applies only to migrations
+	t.RequirePointForLoss(ctx, p.Target, &p.backup)
+	p.backup.NoteOmittedRows(p.Result)
+	return p.backup.ToPlan(), p.backup.CheckFulfilled()
 }
 
 // The functions below say what a plan means for the statements that run in batches.

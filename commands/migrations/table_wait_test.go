@@ -7,6 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/migrations"
+	"github.com/dbbot/dbbot/commands/migrations/recovery"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/runner"
@@ -60,12 +61,12 @@ func (minuteWaiter) AwaitTables(context.Context, runner.Run) (apply.Report, erro
 }
 
 func TestWaitBeforeTheBackupCountsForTheRun(t *testing.T) {
-	for plan, want := range map[migrations.RecoveryPlan]time.Duration{
+	for plan, want := range map[recovery.Plan]time.Duration{
 		{Backup: policy.BeforeMigration}: time.Minute,
 		{}:                               0,
 	} {
 		var run runner.Run
-		_, err := plan.AwaitTablesFirst(t.Context(), minuteWaiter{}, &run)
+		_, err := migrations.AwaitTablesFirst(t.Context(), plan, minuteWaiter{}, &run)
 		if err != nil || run.EarlierWait.Duration != want {
 			t.Errorf("%+v: got %s and %v, want %s", plan, run.EarlierWait.Duration, err, want)
 		}

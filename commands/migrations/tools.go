@@ -5,8 +5,10 @@ import (
 	"context"
 	"log/slog"
 
+	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations/recovery"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
@@ -39,14 +41,8 @@ type Tools struct {
 	Requests        requests.RequestReader // nil if changes are not configured
 	TaskRecords     task.Store             // nil like Requests
 	Alarms          command.AlarmReader    // nil like Requests
-	Backups         RecoveryPointReader
+	Backups         recovery.PointReader
 	Log             *slog.Logger // for errors that do not fail a request; may be nil
-}
-
-// RecoveryPointReader reads the backups in dbbot's store, and what the provider can restore.
-type RecoveryPointReader interface {
-	ReadDatabaseBackups(ctx context.Context, target ops.Target) (backups.DatabaseBackups, error)
-	ReadProviderBackups(ctx context.Context, target ops.Target) *backups.ProviderBackups
 }
 
 // Migrator reads and changes the migration histories of the configured databases, and runs migrations. Its errors are *ops.Error.
@@ -94,6 +90,17 @@ type StatementReadings interface {
 	ListAllStatementReadings(ctx context.Context, database string) ([]trend.StatementReading, error)
 }
 
+func (t Tools) NewPointTaker() recovery.Taker {
+	return recovery.Taker{
+		Databases:       t.Databases,
+		Reader:          t.Reader,
+		RequiredBackups: t.RequiredBackups,
+		Backups:         t.Backups,
+		Policy:          t.Policy,
+		Advisor:         t.Advisor,
+	}
+}
+
 // runReadOnly runs one read in a session of its own.
 func (t Tools) runReadOnly(ctx context.Context, database string, read relation.TxFunc) error {
 	session := t.Migrator.NewSession(database)
@@ -105,4 +112,18 @@ func (t Tools) runReadOnly(ctx context.Context, database string, read relation.T
 // TableWaiter waits until no old transaction holds a table that a run needs.
 type TableWaiter interface {
 	AwaitTables(ctx context.Context, run runner.Run) (apply.Report, error)
+}
+
+// AwaitTablesFirst waits before the backup or restore point of the plan, if it has one, and adds the wait to the run.
+// The view belongs to the error.
+func AwaitTablesFirst(
+	ctx context.Context, r recovery.Plan, waiter TableWaiter, run *runner.Run,
+) (answer.View, error) {
+	if r == (recovery.Plan{}) {
+		return answer.View{}, nil
+	}
+
+	report, err := waiter.AwaitTables(ctx, *run)
+	run.EarlierWait = report.Wait
+	return BuildBlockedView(run.Database, report), err
 }

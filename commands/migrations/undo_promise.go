@@ -10,6 +10,8 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations/proposal"
+	"github.com/dbbot/dbbot/commands/migrations/recovery"
 	"github.com/dbbot/dbbot/commands/migrations/wording"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
@@ -188,14 +190,6 @@ func DescribeLossInCrash(server apply.Server, lost string) string {
 		answer.ShortName(server.Publication) + "”."
 }
 
-// nameBackupAsWayBack begins a sentence about values that the files destroy.
-func (m migrationPreview) nameBackupAsWayBack() string {
-	if m.hasProvedReverse() {
-		return "After a week, only a backup can undo"
-	}
-	return "Only a backup can undo"
-}
-
 // formatReverse returns the proved reverse as a file, which a team can commit as a new migration.
 func (m migrationPreview) formatReverse() (_ answer.Code, details []answer.Text) {
 	var sql strings.Builder
@@ -215,3 +209,39 @@ func (m migrationPreview) formatReverse() (_ answer.Code, details []answer.Text)
 	const title = "The reverse, which does not run now"
 	return answer.Code{Title: title, Text: strings.TrimSpace(sql.String()), IsAdvice: true}, details
 }
+
+// describeWayBack says what dbbot keeps before the run, and whether the files can be undone.
+func (m migrationPreview) describeWayBack() proposal.WayBack {
+	way := recovery.Loss{
+		Requirement:  m.backup,
+		Review:       m.Result,
+		Files:        m.listStepsThatLoseData(),
+		MayOverwrite: m.mayOverwrite,
+		HasUndo:      m.hasProvedReverse(),
+	}.Describe()
+
+	undo := proposal.NewNotes(proposal.UndoTopic, ops.NoSeverity, answer.NonEmptyLines(m.describeUndo())...)
+	way.Notes = append(way.Notes, undo...)
+	if m.hasProvedReverse() {
+		var details []answer.Text
+		way.Reverse, details = m.formatReverse()
+		way.Details = append(way.Details, proposal.NewDetails(proposal.UndoTopic, ops.NoSeverity, details...)...)
+	}
+	return way
+}
+
+// listStepsThatLoseData returns the migrations whose data no down migration brings back. A file that dbbot could not
+// analyse may lose data, so it counts unless it has a down migration.
+func (m migrationPreview) listStepsThatLoseData() []string {
+	losesData := func(s apply.PreparedStep) bool {
+		return (s.Script.ParseError != "" && lacksDownFile(s)) || m.Harms.OfFile(getName(s)).NeedsBackup()
+	}
+	return ops.Map(ops.Filter(m.steps, losesData), getName)
+}
+
+func lacksDownFile(s apply.PreparedStep) bool {
+	return !s.Step.Down && !s.Step.Migration.IsReversible()
+}
+
+// needsBackup reports whether the files may destroy values, with or without a warning about that.
+func (m migrationPreview) needsBackup() bool { return m.Harms.NeedsBackup() || m.mayOverwrite }

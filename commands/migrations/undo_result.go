@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
@@ -98,7 +99,7 @@ func (t Tools) offerUndo(ctx context.Context, outcome *answer.View, recording un
 	if len(report.FinishedSteps) == 0 || isHalfDone || t.TaskRecords == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), outcomeReadTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), command.OutcomeReadTimeout)
 	defer cancel()
 
 	request := recording.request
@@ -158,7 +159,7 @@ func (t Tools) addUndoCheck(
 	if !areAllGenerated(prepared) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), outcomeReadTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), command.OutcomeReadTimeout)
 	defer cancel()
 
 	var object string
@@ -188,7 +189,7 @@ func (t Tools) noteUndoneFiles(ctx context.Context, outcome *answer.View, undo a
 	if t.Requests == nil || t.TaskRecords == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), outcomeReadTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), command.OutcomeReadTimeout)
 	defer cancel()
 
 	names := plan.listNames()[:outcome.Result.FinishedSteps]
@@ -284,7 +285,7 @@ func (t Tools) recordDataUndos(
 		return
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, outcomeReadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, command.OutcomeReadTimeout)
 	defer cancel()
 	err := release.SaveDataUndos(ctx, t.TaskRecords, request.Target.Database, int64(request.ID), names)
 	t.logUndoError("undo: could not record that it changes only rows", request, err)

@@ -195,7 +195,7 @@ func (t Tools) listRowResults(ctx context.Context, run undoRun, finishedSteps in
 	if finished == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), outcomeReadTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), command.OutcomeReadTimeout)
 	defer cancel()
 
 	var outcome saved.Outcome

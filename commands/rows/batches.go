@@ -81,7 +81,7 @@ func (t Tools) planBatches(
 		card.firstBackup = t.describeFirstBackup(ctx, plan.Alias, card.Position)
 	}
 	card.destroysValues = card.review.SwitchToBatches(card.firstBackup != nil)
-	if plan.Recovery, err = t.RecoveryPoints.PlanStatementRecovery(ctx, &card.review, wanted.Risk()); err != nil {
+	if plan.Recovery, err = card.review.PlanRecovery(ctx, t.RecoveryPoints, wanted.Risk()); err != nil {
 		return planned, err
 	}
 	card.takesBackup = plan.Recovery.Backup == policy.BeforeMigration

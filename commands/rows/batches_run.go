@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations"
+	"github.com/dbbot/dbbot/commands/migrations/recovery"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
@@ -118,7 +119,7 @@ func (t Tools) inspectOrphanedBatches(
 	result.Position = position
 	plan.Batches.CountsMatches = false // the inspection has no time for that
 	view := t.finishedBatchesView(ctx, request, plan, result)
-	view = t.RecoveryPoints.AddOrphanedRecoveryPoint(ctx, request, plan.Alias, plan.Recovery, view)
+	view = t.RecoveryPoints.FindPoint(ctx, request, plan.Alias, plan.Recovery).AddSection(view, plan.Alias)
 	return command.ChangeDone, view, nil
 }
 
@@ -198,15 +199,15 @@ func (t Tools) addFirstRequest(
 ) answer.View {
 	view.Short.Lead = answer.Textf("%v The number includes all runs since %s.", view.Short.Lead, id)
 	first, err := t.findBatchRequest(ctx, plan.Alias, id)
-	recovery := readRowPlan(first).Recovery
+	firstRecovery := readRowPlan(first).Recovery
 	switch {
 	case err != nil:
 		return view.WithNotes(answer.Textf("dbbot could not look up the backup of %s: %s", id, answer.ErrorText(err)))
-	case plan.Recovery == migrations.RecoveryPlan{}:
-		return t.RecoveryPoints.AddOrphanedRecoveryPoint(ctx, first, plan.Alias, recovery, view)
+	case plan.Recovery == recovery.Plan{}:
+		return t.RecoveryPoints.FindPoint(ctx, first, plan.Alias, firstRecovery).AddSection(view, plan.Alias)
 	}
 
 	// Only the newer backup gets buttons.
-	backup := t.RecoveryPoints.DescribeRecoveryPoint(ctx, first, plan.Alias, recovery)
+	backup := t.RecoveryPoints.DescribeRecoveryPoint(ctx, first, plan.Alias, firstRecovery)
 	return view.WithNotes(answer.NonEmptyTexts(backup)...)
 }

@@ -58,7 +58,7 @@ func (t Tools) createRecoveryPointAndRun(
 		Steps:    []apply.PreparedStep{step},
 		Progress: progress,
 	}
-	if view, err := plan.Recovery.AwaitTablesFirst(ctx, t.Statements, &run); err != nil {
+	if view, err := migrations.AwaitTablesFirst(ctx, plan.Recovery, t.Statements, &run); err != nil {
 		return view, err
 	}
 
@@ -170,7 +170,7 @@ func (t Tools) endAndInspectOrphanedRowChange(ctx context.Context, request appro
 		return command.ChangeUnclear, answer.View{}, err
 	case run.Outcome == apply.AllStepsDone:
 		view := plan.outcomeView(request, nil)
-		view = t.RecoveryPoints.AddOrphanedRecoveryPoint(ctx, request, plan.Alias, plan.Recovery, view)
+		view = t.RecoveryPoints.FindPoint(ctx, request, plan.Alias, plan.Recovery).AddSection(view, plan.Alias)
 		return command.ChangeDone, view, nil
 	case run.Outcome == apply.NoStepDone:
 		return command.ChangeNotDone, answer.View{Title: "Nothing changed", Lead: answer.PlainText("The database has no record of this run.")}, nil

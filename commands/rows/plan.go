@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations"
+	"github.com/dbbot/dbbot/commands/migrations/recovery"
 	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
@@ -34,7 +35,7 @@ type rowChangePlan struct {
 
 	Refusal string `json:"refusal,omitempty"` // why SQL does not run, if only a card may say that
 
-	Recovery migrations.RecoveryPlan `json:"recovery,omitzero"` // zero unless SQL loses data
+	Recovery recovery.Plan `json:"recovery,omitzero"` // zero unless SQL loses data
 
 	Batches batchPlan `json:"batches,omitzero"` // zero unless SQL runs in batches; RowCount is an estimate then
 

@@ -8,7 +8,7 @@ import (
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
-	"github.com/dbbot/dbbot/commands/migrations"
+	"github.com/dbbot/dbbot/commands/migrations/recovery"
 	"github.com/dbbot/dbbot/commands/rows"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
@@ -71,7 +71,7 @@ func newSchemaFixture(t *testing.T, rule policy.Rule, required *FakeRequiredBack
 	rules.Entries[0].Run = policy.StatementKinds{"schema"}
 	rules.Entries[0].Rules[ops.RiskDestroy] = rules.Entries[0].Rules[ops.RiskChange]
 
-	recoveryPoints := migrations.Tools{
+	recoveryPoints := recovery.Taker{
 		Databases: databases, Policy: rules, Reader: FakeClockQuerier{}, RequiredBackups: required,
 		Backups: backups.Tools{Finder: backups.Finder{Databases: databases}},
 	}

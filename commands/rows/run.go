@@ -195,7 +195,7 @@ func (t Tools) previewStatement(
 		return planned, err
 	}
 
-	plan.Recovery, err = t.RecoveryPoints.PlanStatementRecovery(ctx, &review, wanted.Risk())
+	plan.Recovery, err = review.PlanRecovery(ctx, t.RecoveryPoints, wanted.Risk())
 	if err != nil {
 		return planned, err
 	}

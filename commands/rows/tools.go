@@ -4,13 +4,12 @@ package rows
 import (
 	"context"
 
-	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations"
+	"github.com/dbbot/dbbot/commands/migrations/recovery"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/commands/restores"
-	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/runner"
@@ -33,29 +32,12 @@ type Tools struct {
 	Requests       requests.RequestReader // nil if changes are not configured
 	TaskRecords    task.Store             // nil like Requests
 	Queries        *query.Service         // needed only for databases with a login for queries
-	RecoveryPoints RecoveryPointTaker
+	RecoveryPoints recovery.Taker
 	Migrations     MigrationReader
 
 	BackupReader backups.BackupReader
 	BackupEditor backups.BackupEditor
 	FindCopy     func(ctx context.Context, database, name string) (restores.TemporaryCopy, error)
-}
-
-// RecoveryPointTaker gives a statement the backup or restore point that a migration would get.
-type RecoveryPointTaker interface {
-	PlanStatementRecovery(
-		ctx context.Context, review *migrations.StatementReview, risk ops.Risk,
-	) (migrations.RecoveryPlan, error)
-	RunAfterRecoveryPoint(
-		ctx context.Context, request approval.Request, database string, plan migrations.RecoveryPlan,
-		progress ops.Progress, run func() (answer.View, error),
-	) (answer.View, error)
-	AddOrphanedRecoveryPoint(
-		ctx context.Context, request approval.Request, database string, plan migrations.RecoveryPlan, view answer.View,
-	) answer.View
-	DescribeRecoveryPoint(
-		ctx context.Context, request approval.Request, database string, plan migrations.RecoveryPlan,
-	) answer.Text
 }
 
 // StatementRunner runs statements outside of migrations, with the same locks, retries and records. Its errors are *ops.Error, or

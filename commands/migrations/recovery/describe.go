@@ -1,4 +1,4 @@
-package migrations
+package recovery
 
 import (
 	"slices"
@@ -8,7 +8,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations/proposal"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/review"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 	"github.com/dbbot/dbbot/ops/rules/policy"
 	"github.com/dbbot/dbbot/ops/text/hostvar"
@@ -19,48 +19,56 @@ var (
 	restorePointTopic = ops.Topic{ID: "restore_point", Title: "Restore point"}
 )
 
-// describeWayBack says what dbbot keeps before the run, and whether the files can be undone.
-func (m migrationPreview) describeWayBack() proposal.WayBack {
-	way := proposal.WayBack{Details: m.describeBackups()}
-	if m.backup.localCopyErr != nil {
-		way.Notes = []proposal.Note{m.describeMissingCopy()}
-	} else {
-		level, sentence := m.describeCopy()
-		topic := backupTopic
-		if plannedPointOf(m.backup.restorePoint) != nil {
-			topic = restorePointTopic
-		}
-		way.Notes = proposal.NewNotes(topic, level, answer.NonEmptyLines(sentence)...)
+// Loss is what a change may destroy, with what dbbot keeps before it.
+type Loss struct {
+	Requirement  BackupRequirement
+	Review       review.Result
+	Files        []string // whose data no down migration brings back
+	MayOverwrite bool     // also without a warning
+	HasUndo      bool     // with all values
+}
+
+// Describe says what dbbot keeps before the run, and how lost data could come back.
+func (l Loss) Describe() proposal.WayBack {
+	if l.Requirement.localCopyErr != nil {
+		return proposal.WayBack{Notes: []proposal.Note{l.describeMissingCopy()}, Details: l.describeBackups()}
 	}
 
-	undo := proposal.NewNotes(proposal.UndoTopic, ops.NoSeverity, answer.NonEmptyLines(m.describeUndo())...)
-	way.Notes = append(way.Notes, undo...)
-	if m.hasProvedReverse() {
-		var details []answer.Text
-		way.Reverse, details = m.formatReverse()
-		way.Details = append(way.Details, proposal.NewDetails(proposal.UndoTopic, ops.NoSeverity, details...)...)
+	topic := backupTopic
+	if plannedPointOf(l.Requirement.restorePoint) != nil {
+		topic = restorePointTopic
 	}
-	return way
+	level, sentence := l.describeCopy()
+	notes := proposal.NewNotes(topic, level, answer.NonEmptyLines(sentence)...)
+	return proposal.WayBack{Notes: notes, Details: l.describeBackups()}
+}
+
+// nameBackupAsWayBack begins a sentence about values that the files destroy.
+func (l Loss) nameBackupAsWayBack() string {
+	if l.HasUndo {
+		return "After a week, only a backup can undo"
+	}
+	return "Only a backup can undo"
 }
 
 // describeCopy says how lost data could come back. Without a loss, it only announces what dbbot does before the run.
-func (m migrationPreview) describeCopy() (_ ops.Severity, sentences string) {
-	b := m.backup
-	onlyBackup := m.nameBackupAsWayBack() + " this"
+func (l Loss) describeCopy() (_ ops.Severity, sentences string) {
+	b := l.Requirement
+	onlyBackup := l.nameBackupAsWayBack() + " this"
 	hasPoint := plannedPointOf(b.restorePoint) != nil
 	switch {
-	case b.rule.Backup == policy.BeforeMigration:
+	case b.Rule.Backup == policy.BeforeMigration:
 		copies := b.announceBackup()
 		if hasPoint {
 			copies += " It also creates a restore point at " + b.restorePoint.Past.Service + "."
 		}
-		return ops.NoSeverity, m.describeOverwrites() + copies + m.describeRecoveryGap()
+		return ops.NoSeverity, l.describeOverwrites() + copies + l.describeRecoveryGap()
 	case hasPoint:
 		point := "dbbot first creates a restore point at " + b.restorePoint.Past.Service + "."
-		return ops.NoSeverity, m.describeOverwrites() + point + m.describeRecoveryGap()
-	case !m.Harms.NeedsBackup() && m.mayOverwrite && !m.hasProvedReverse(): // the change may be intended
-		return ops.NoSeverity, m.describePossibleOverwrites() + ", and dbbot takes no backup first."
-	case !m.Harms.NeedsBackup():
+		return ops.NoSeverity, l.describeOverwrites() + point + l.describeRecoveryGap()
+	case !l.Review.Harms.NeedsBackup() && l.MayOverwrite && !l.HasUndo: // the change may be intended
+		return ops.NoSeverity, l.describePossibleOverwrites() + ", and dbbot takes no backup first."
+	case !l.Review.Harms.NeedsBackup():
 		return ops.NoSeverity, ""
 	case b.storeError != nil:
 		return ops.Unknown, onlyBackup + ", and dbbot could not read the backup store."
@@ -72,7 +80,7 @@ func (m migrationPreview) describeCopy() (_ ops.Severity, sentences string) {
 		return ops.Critical, onlyBackup + ". " + b.describeLackedRows()
 	}
 
-	age := answer.FormatElapsed(b.now, b.newestVerified.Started)
+	age := answer.FormatElapsed(b.Now, b.newestVerified.Started)
 	latest := "The latest verified one is " + age + " old."
 	switch {
 	case !b.newestVerified.IsVerified():
@@ -80,16 +88,16 @@ func (m migrationPreview) describeCopy() (_ ops.Severity, sentences string) {
 	case b.newestVerified.IsOnlyRead():
 		latest = "The latest is " + age + " old, and was " + backups.OnlyReadText + "."
 	}
-	return ops.NoSeverity, onlyBackup + ". " + latest + m.describeRecoveryGap()
+	return ops.NoSeverity, onlyBackup + ". " + latest + l.describeRecoveryGap()
 }
 
 // describeMissingCopy requires localCopyErr. A promised Undo lasts a week, like a restore point, so it has no colour.
-func (m migrationPreview) describeMissingCopy() proposal.Note {
-	b := m.backup
+func (l Loss) describeMissingCopy() proposal.Note {
+	b := l.Requirement
 	level := ops.Critical
 	consequence := "No copy is possible, so values that this changes or removes may be lost for good."
 	switch past := b.restorePoint.Past; {
-	case m.hasProvedReverse():
+	case l.HasUndo:
 		level = ops.NoSeverity
 		consequence = "No backup is possible, so the old values are kept only for the week of the Undo."
 	case !b.lacksCopy():
@@ -109,18 +117,18 @@ func (m migrationPreview) describeMissingCopy() proposal.Note {
 }
 
 // describeBackups returns the details about the restore point, the newest backup and additional approvals.
-func (m migrationPreview) describeBackups() (details []proposal.Note) {
-	losing := m.listStepsThatLoseData()
-	if plannedPointOf(m.backup.restorePoint) != nil {
-		details = m.describeRestorePoint(losing)
+func (l Loss) describeBackups() (details []proposal.Note) {
+	losing := l.Files
+	if plannedPointOf(l.Requirement.restorePoint) != nil {
+		details = l.describeRestorePoint(losing)
 		losing = nil // the restore point undoes them
 	}
-	if m.backup.localCopyErr == nil {
-		level, lines := m.backup.describeNewest(losing, m.nameBackupAsWayBack())
+	if l.Requirement.localCopyErr == nil {
+		level, lines := l.Requirement.describeNewest(losing, l.nameBackupAsWayBack())
 		details = append(details, proposal.NewDetails(backupTopic, level, lines...)...)
 	}
 
-	if usual := m.backup.rule.Approve; m.Harms.NeedsMoreApprovals() && usual.ForSeverity(true) != usual {
+	if usual := l.Requirement.Rule.Approve; l.Review.Harms.NeedsMoreApprovals() && usual.ForSeverity(true) != usual {
 		const format = "dbbot found severe problems, so %d must approve, not %d"
 		summary := answer.Textf(format, usual.ForSeverity(true).Count, usual.Count)
 		topic := ops.Topic{ID: "more_approvals", Title: "More approvals"}
@@ -130,8 +138,8 @@ func (m migrationPreview) describeBackups() (details []proposal.Note) {
 }
 
 // describeRestorePoint is about the one that the provider will create before the migration.
-func (m migrationPreview) describeRestorePoint(irreversible []string) []proposal.Note {
-	past := m.backup.restorePoint.Past
+func (l Loss) describeRestorePoint(irreversible []string) []proposal.Note {
+	past := l.Requirement.restorePoint.Past
 	kind := "a snapshot of "
 	if past.NewPointKind == restorepoint.TimePoint {
 		kind = "a point in time of "
@@ -140,40 +148,24 @@ func (m migrationPreview) describeRestorePoint(irreversible []string) []proposal
 	lines := answer.NonEmptyLines(
 		kind+past.Scope+" at "+past.Service+", created first",
 		"If that fails, nothing is run. Afterwards you can view or restore the earlier data.")
-	if len(irreversible) > 0 && !m.hasProvedReverse() && m.backup.rule.Backup != policy.BeforeMigration {
+	if len(irreversible) > 0 && !l.HasUndo && l.Requirement.Rule.Backup != policy.BeforeMigration {
 		lines = append(lines, answer.PlainText("Only this can undo "+answer.JoinNames(irreversible)+"."))
 	}
 	return proposal.NewDetails(restorePointTopic, ops.OK, lines...)
 }
 
-// listStepsThatLoseData returns the migrations whose data no down migration brings back. A file that dbbot could not
-// analyse may lose data, so it counts unless it has a down migration.
-func (m migrationPreview) listStepsThatLoseData() []string {
-	losesData := func(s apply.PreparedStep) bool {
-		return (s.Script.ParseError != "" && lacksDownFile(s)) || m.Harms.OfFile(getName(s)).NeedsBackup()
-	}
-	return ops.Map(ops.Filter(m.steps, losesData), getName)
-}
-
-func lacksDownFile(s apply.PreparedStep) bool {
-	return !s.Step.Down && !s.Step.Migration.IsReversible()
-}
-
-// needsBackup reports whether the files may destroy values, with or without a warning about that.
-func (m migrationPreview) needsBackup() bool { return m.Harms.NeedsBackup() || m.mayOverwrite }
-
 // describeOverwrites returns the sentence before the announcement of a backup, if no warning gives its reason.
-func (m migrationPreview) describeOverwrites() string {
-	if !m.mayOverwrite || m.Harms.NeedsBackup() {
+func (l Loss) describeOverwrites() string {
+	if !l.MayOverwrite || l.Review.Harms.NeedsBackup() {
 		return ""
 	}
-	return m.describePossibleOverwrites() + ". "
+	return l.describePossibleOverwrites() + ". "
 }
 
 // describePossibleOverwrites returns a sentence without its end.
-func (m migrationPreview) describePossibleOverwrites() string {
+func (l Loss) describePossibleOverwrites() string {
 	var columns []string
-	for _, work := range slices.Concat(m.WorkByStep...) {
+	for _, work := range slices.Concat(l.Review.WorkByStep...) {
 		if work.MayOverwrite || work.MayFillNulls {
 			columns = append(columns, work.OverwrittenColumns...)
 		}
@@ -187,7 +179,7 @@ func (m migrationPreview) describePossibleOverwrites() string {
 
 // announceBackup promises no test restore, because only the run shows whether a server has room for one. It says so if
 // the settings or the last backup speak against one.
-func (b backupRequirement) announceBackup() string {
+func (b BackupRequirement) announceBackup() string {
 	last := b.newestVerified
 	switch {
 	case b.usesLocalFolder() && len(b.displacedCopies) > 0:
@@ -210,8 +202,8 @@ func (b backupRequirement) announceBackup() string {
 }
 
 // describeRecoveryGap returns a sentence to append if the plan destroys data. The application can write until it runs.
-func (m migrationPreview) describeRecoveryGap() string {
-	if !m.needsBackup() || m.hasProvedReverse() {
+func (l Loss) describeRecoveryGap() string {
+	if l.HasUndo || (!l.Review.Harms.NeedsBackup() && !l.MayOverwrite) {
 		return ""
 	}
 	return " Affected values written after it are lost."
@@ -219,7 +211,7 @@ func (m migrationPreview) describeRecoveryGap() string {
 
 // describeNewest describes the newest backup. irreversible are the migrations that only a backup can undo. There are no
 // lines if there is neither a backup store nor such a migration.
-func (b backupRequirement) describeNewest(irreversible []string, onlyBackup string) (ops.Severity, []answer.Text) {
+func (b BackupRequirement) describeNewest(irreversible []string, onlyBackup string) (ops.Severity, []answer.Text) {
 	var level ops.Severity
 	var summary answer.Text
 	switch {
@@ -234,17 +226,17 @@ func (b backupRequirement) describeNewest(irreversible []string, onlyBackup stri
 		summary = answer.PlainText("none: no backup store is configured")
 		level = ops.Warning
 	default:
-		summary, level = backups.DescribeNewestVerified(b.newestVerified, b.rule.RequireBackup, b.now)
+		summary, level = backups.DescribeNewestVerified(b.newestVerified, b.Rule.RequireBackup, b.Now)
 	}
 	lines := []answer.Text{summary}
-	if b.rule.Backup == policy.BeforeMigration {
+	if b.Rule.Backup == policy.BeforeMigration {
 		if b.newestVerified == nil && b.storeError == nil {
 			level = ops.NoSeverity
 		}
 		lines = append(lines, answer.PlainText("If the backup before the run fails, nothing is run."))
 	}
 	if len(irreversible) == 0 {
-		isRequired := (b.rule.Backup == policy.BeforeMigration && !b.isOnlyForLoss) || b.rule.RequireBackup > 0
+		isRequired := (b.Rule.Backup == policy.BeforeMigration && !b.isOnlyForLoss) || b.Rule.RequireBackup > 0
 		if !isRequired && level > ops.OK { // the state of the backups is no risk of this plan
 			level = ops.NoSeverity
 		}
@@ -252,7 +244,7 @@ func (b backupRequirement) describeNewest(irreversible []string, onlyBackup stri
 	}
 	onlyBackupUndoes := onlyBackup + " " + answer.JoinNames(irreversible) + ": "
 	switch {
-	case b.rule.Backup == policy.BeforeMigration:
+	case b.Rule.Backup == policy.BeforeMigration:
 		lines = append(lines, answer.PlainText(onlyBackupUndoes+"the one that dbbot takes first."))
 	case len(b.lackedTables) > 0:
 		level = ops.Critical
