@@ -215,8 +215,9 @@ func describeBlockedTables(r review.Result) []Harm {
 		names := answer.LiteralNames(listTableNames(group))
 		note.Details = append(note.Details, answer.Textf("%v: %s", names, group[0].describeHold()))
 	}
-	reasons := ops.Map(warnings, func(h harm.Harm) string { return h.Finding.Why })
-	note.Advice = answer.NonEmptyLines(ops.AppendNew(nil, reasons...)...)
+	for _, similar := range ops.GroupBy(warnings, func(h harm.Harm) string { return h.Finding.Why }) {
+		note.Advice = append(note.Advice, DescribeWithReason(similar[0].Finding))
+	}
 
 	forecast := forecastTableLock(r)
 	if r.MayFail() {

@@ -2,7 +2,6 @@ package proposal
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
@@ -46,7 +45,7 @@ func describeLosses(r review.Result, losses harm.List, forecast func(harm.Harm) 
 		case len(group) > 1:
 			f.Message += " This holds for each of " + answer.FormatGroupedCount(int64(len(group)), "statement") + "."
 		case hasSize && f.Rule == "change-without-where" && r.Rehearsal.Effects == nil:
-			f.Message = strings.TrimSuffix(f.Message, ".") + " (" + r.Facts.TableWithPartitions(f.Table).Size() + ")."
+			f.Message += " The table has " + r.Facts.TableWithPartitions(f.Table).Size() + "."
 		}
 
 		note := Note{Topic: DataLossTopic, Level: first.Level, Sentence: describeFinding(f)}
