@@ -89,6 +89,7 @@ func (pw planWriter) listSections(notes []proposal.Note, isWanted func(ops.Topic
 			continue
 		}
 
+		lines = slices.CompactFunc(lines, slices.Equal) // a sentence may repeat a detail
 		section.Summary = lines[0]
 		section.Lines = answer.TruncateLines(maxSectionLines, lines[1:], "%d further lines are not shown.")
 		parts = append(parts, answer.Part{Section: &section})

@@ -169,6 +169,9 @@ func (t *team) runMigration(name, sql, state string) string {
 	if strings.Contains(card, "🔴") {
 		t.Person("lee").WaitForText(t.T, worldtest.LaneForm, sql, "…")
 		t.SubmitForm("lee", "shop")
+	} else if strings.Contains(card, " of SQL") { // the card has no room for it
+		t.Person("lee").WaitForText(t.T, worldtest.LaneForm, sql, "…This is the full plan…")
+		t.SubmitForm("lee", "")
 	}
 	result := "…" + requestOnCard.FindString(card) + " · " + state + "…"
 	return t.Person("lee").WaitForText(t.T, channel, sql, result).ShownText()
