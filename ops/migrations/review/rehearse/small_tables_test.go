@@ -232,7 +232,9 @@ func TestSlowFilesAreTriedAgainOnlyAfterDelayOrChange(t *testing.T) {
 	s := newSmallShop(t)
 	const sql = "SELECT pg_sleep(600) FROM events WHERE amount <> 0"
 	s.rehearser.maxTimeOnSmallTables = 100 * time.Millisecond
-	s.rehearse(t, sql)
+	if first := s.rehearse(t, sql); !first.Gaps.HasKind(gap.LongLocks) {
+		t.Fatalf("got the gaps %v, want slow files:\n%s", first.Gaps, &s.log)
+	}
 
 	s.rehearser.maxTimeOnSmallTables = MaxTimeOnSmallTables
 	clustertest.Exec(t, s.superuserURL, "UPDATE events SET amount = 0")
