@@ -3,7 +3,6 @@ package migrations
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"sync"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -174,7 +173,7 @@ type wantedSteps struct {
 	target    ops.Target
 	count     int    // 0: the default of the command
 	toVersion string // a version or a migration's name; empty if only the count matters
-	revision  string // an unmerged branch, commit or pull request to read the files from; empty for the configured branch
+	revision  string // an unmerged branch, commit or pull request with the files; empty for the configured branch
 
 	requestedNames []string // the migrations of an existing request; nil for a new plan
 	undoPlan       string   // of that request, or undoSkipped
@@ -199,8 +198,8 @@ type wantedSteps struct {
 // stepChooser chooses the migrations of a command.
 type stepChooser func(planner.Status, wantedSteps) ([]planner.Step, error)
 
-// MigrationPlan is what people approve: the files with their checksums, their order, how each one runs, and on which server. The
-// sizes and the use of the tables may change before the run, so they are only in the view.
+// MigrationPlan is what people approve: the files with their checksums, their order, how each one runs, and on which
+// server. The sizes and the use of the tables may change before the run, so they are only in the view.
 type MigrationPlan struct {
 	Alias         string                 `json:"alias"` // the database's name in the configuration
 	SystemID      string                 `json:"system"`
@@ -271,7 +270,7 @@ func (m MigrationPlan) getRecovery() recovery.Plan {
 	return recovery.Plan{Backup: m.Backup, RestorePoint: m.RestorePoint}
 }
 
-// prepareStepsIfUnchanged finds the files of the plan in a folder that was read again. It fails if a file is missing or has changed.
+// prepareStepsIfUnchanged finds the plan's files in a newly read folder. It fails if one is missing or has changed.
 func (m MigrationPlan) prepareStepsIfUnchanged(set planner.MigrationSet) ([]apply.PreparedStep, error) {
 	var steps []planner.Step
 	for _, wanted := range m.Steps {
@@ -292,7 +291,7 @@ func (m MigrationPlan) prepareStepsIfUnchanged(set planner.MigrationSet) ([]appl
 		}
 		if problem != "" {
 			return nil, &ops.Error{
-				Message: fmt.Sprintf("%s %s. Nothing was run.", ops.Printable(wanted.File, answer.MaxNameRunes), problem),
+				Message: ops.Printable(wanted.File, answer.MaxNameRunes) + " " + problem + ". Nothing was run.",
 				Hint:    "Request it again to see the new content.",
 			}
 		}

@@ -109,7 +109,8 @@ func (b BackupRequirement) CheckFulfilled() error {
 		requirement = "dbbot's policy requires a backup before this change of " + name
 	case b.Rule.RequireBackup > 0:
 		maxAge := ops.Duration(b.Rule.RequireBackup)
-		requirement = fmt.Sprintf("dbbot's policy requires a verified backup of %s that is at most %s old", name, maxAge)
+		const format = "dbbot's policy requires a verified backup of %s that is at most %s old"
+		requirement = fmt.Sprintf(format, name, maxAge)
 	default:
 		return nil
 	}
@@ -132,7 +133,8 @@ func (b BackupRequirement) CheckFulfilled() error {
 		return &ops.Error{Message: requirement + ", but there is none.", Hint: takeBackupHint}
 	case !b.newestVerified.IsVerified():
 		return &ops.Error{
-			Message: requirement + ", but dbbot has no key to decrypt the backups, so it compares only their checksums.",
+			Message: requirement + ", but dbbot has no key to decrypt the backups, " +
+				"so it compares only their checksums.",
 			Hint: "Set DBBOT_AGE_IDENTITY to the key, then verify a backup: /db backup verify " +
 				string(b.newestVerified.ID),
 		}

@@ -208,7 +208,6 @@ func (r Report) AppendJobSummary(path string) error {
 	if err != nil {
 		return err
 	}
-	defer file.Close()
 	_, err = file.WriteString(markdown.JoinBlocks(blocks, maxJobSummaryBytes))
-	return err
+	return cmp.Or(err, file.Close())
 }
