@@ -77,5 +77,6 @@ type CopyTools interface {
 // UndoTableTools maintains the tables that changes of rows have left in a database.
 type UndoTableTools interface {
 	DropExpiredUndoTables(ctx context.Context, database string, now time.Time) error
+	DropLeftovers(ctx context.Context, database string) error
 	RenewUndoReaders(ctx context.Context, database string) (renewed int, err error)
 }

@@ -2,6 +2,7 @@ package clock
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -10,7 +11,8 @@ import (
 	"github.com/dbbot/dbbot/ops/status/problem"
 )
 
-// newUndoReadersTask notices privileges that were revoked outside dbbot. It wakes no sleeping database.
+// newUndoReadersTask notices privileges that were revoked outside dbbot, and drops the temporary objects that a
+// run could not drop. It wakes no sleeping database.
 func (t *tick) newUndoReadersTask(d Database) Task {
 	return Task{
 		Task: problem.Task{
@@ -58,5 +60,5 @@ func (s *Scheduler) renewUndoReaders(ctx context.Context, database string) error
 	if renewed > 0 {
 		s.Log.Info("renewed the readers of Undo tables", "database", database, "tables", renewed)
 	}
-	return err
+	return errors.Join(err, s.UndoTables.DropLeftovers(ctx, database))
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/review/harm"
 	"github.com/dbbot/dbbot/ops/migrations/runner"
 	"github.com/dbbot/dbbot/ops/pg/script"
+	"github.com/dbbot/dbbot/ops/rows/saved"
 	"github.com/dbbot/dbbot/ops/rules/approval"
 	"github.com/dbbot/dbbot/ops/status/problem"
 	"github.com/dbbot/dbbot/ops/status/trend"
@@ -215,8 +216,9 @@ type MigrationPlan struct {
 	Undo string `json:"undo,omitempty"` // undoPromised, undoSkipped or empty
 
 	// These are the reverse.Choices of the generated steps.
-	Values           map[string]string `json:"values,omitempty"`
-	AppliesDeletions bool              `json:"applies_deletions,omitempty"`
+	Values           map[string]string        `json:"values,omitempty"`
+	AppliesDeletions bool                     `json:"applies_deletions,omitempty"`
+	LargeTables      map[saved.TableName]bool `json:"large_tables,omitempty"`
 
 	DestroysValues bool `json:"destroys_values,omitempty"` // see reverse.UndoRun
 

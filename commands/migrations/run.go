@@ -139,6 +139,7 @@ func (m migrationPreview) buildPlan() MigrationPlan {
 
 		Values:           m.undo.choices.Values,
 		AppliesDeletions: m.undo.choices.AppliesDeletions,
+		LargeTables:      m.undo.choices.LargeTables,
 		DestroysValues:   len(m.undo.since.Destroyed) > 0,
 		KeepsHistory:     m.undo.keepsHistory,
 	}

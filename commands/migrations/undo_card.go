@@ -156,6 +156,8 @@ func (m migrationPreview) buildLossFinding(count saved.Count, step int) lint.Fin
 	switch {
 	case count.IsUnknown:
 		loss.Message = fmt.Sprintf("dbbot could not count what was written to %s since.", column)
+	case count.Reason == saved.Narrowed:
+		loss.Message = savedrows.DescribeNamed([]saved.Count{count}, savedrows.Forecast)[0]
 	case count.Column == "":
 		loss.Message = fmt.Sprintf("This destroys %s written to %s since.", rows, column)
 	default:

@@ -269,7 +269,7 @@ func (t Tools) addStoredReverses(
 		stored = append(stored, run)
 	}
 
-	choices := reverse.Choices{Values: plan.Values, AppliesDeletions: plan.AppliesDeletions}
+	choices := plan.getChoices()
 	for i, run := range stored {
 		choices.Older = stored[i+1:].listAll()
 		for _, file := range run.Files {

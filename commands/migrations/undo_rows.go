@@ -168,6 +168,10 @@ func newUndoRun(request approval.Request, plan MigrationPlan, stored storedRever
 	}
 }
 
+func (m MigrationPlan) getChoices() reverse.Choices {
+	return reverse.Choices{Values: m.Values, AppliesDeletions: m.AppliesDeletions, LargeTables: m.LargeTables}
+}
+
 // observeUndo sets the observers of the generated steps. It must precede the backup.
 func (t Tools) observeUndo(ctx context.Context, run *undoRun, steps []apply.PreparedStep) error {
 	if len(run.Reverses) == 0 {
@@ -181,7 +185,9 @@ func (t Tools) observeUndo(ctx context.Context, run *undoRun, steps []apply.Prep
 	next := 0
 	for i, step := range steps {
 		if isGenerated(step) {
-			run.observers[next].WatchScript(step.Script)
+			choices := run.plan.getChoices()
+			choices.Older = run.Reverses[next+1:]
+			steps[i].Script = run.observers[next].SplitScript(choices)
 			steps[i].Observer = run.observers[next]
 			next++
 		}
@@ -238,6 +244,7 @@ func (t Tools) explainUnreadOutcome(request approval.Request, err error) *answer
 // constant fits a unique column.
 func chooseValues(since reverse.LaterWrites, wanted wantedSteps) (choices reverse.Choices, _ error) {
 	choices.AppliesDeletions = since.Rows.MayLackParents()
+	choices.LargeTables = since.LargeTables
 	typed, err := parseAssignments(wanted.assignments)
 	if err != nil {
 		return choices, err

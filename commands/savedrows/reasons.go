@@ -42,6 +42,8 @@ var reasonFormats = map[saved.Reason][2]string{
 		"{column} returns without NOT NULL, because it is unique, and has no value in {rows} added since",
 		"{column} has returned without NOT NULL. Give it a value in {rows}",
 	},
+	saved.UnfitForType: {"Undo will fail, unless you first give {column} a value of its earlier type in {rows}"},
+	saved.Narrowed:     {"The earlier type of {column} rounds or cuts its values in {rows} written since"},
 	saved.WrittenLate: {
 		"Undo has dropped what was just written to {column}, in {rows}. The table {rule} keeps that for a week",
 	},

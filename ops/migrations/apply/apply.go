@@ -155,6 +155,8 @@ type Report struct {
 	Deadlocks     int      // in the database during the run, between any sessions
 	WrittenRows   WrittenRows
 
+	HasTemporaryObjects bool // an observer has worked outside the transaction of its file
+
 	Wait    Wait     // includes Options.EarlierWait
 	Blocker *Blocker // the session because of which the run has ended; nil if there is none
 	// Blocked is the time in which other clients have waited for the run. It is nil if dbbot could not watch that.

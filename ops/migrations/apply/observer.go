@@ -19,6 +19,11 @@ type Observer interface {
 	BeforeFile(ctx context.Context, conn *pgx.Conn, history planner.HistoryTable) error
 	AfterFile(ctx context.Context, conn *pgx.Conn)
 
+	// Prepare follows BeforeFile, and BeforeAttempt precedes each attempt. Both run outside a transaction, and the
+	// temporary tables that they create remain for the file.
+	Prepare(ctx context.Context, conn *pgx.Conn, run lockwait.RunWork) error
+	BeforeAttempt(ctx context.Context, conn *pgx.Conn) error
+
 	// BeginSaving and FinishSaving surround the statements of a file that is one transaction, at each attempt. Their
 	// errors count like those of a statement. resetSQL gives the session the settings with which a file begins.
 	BeginSaving(ctx context.Context, tx *pgx.Conn, resetSQL string) error
@@ -71,10 +76,14 @@ func (r *run) runObservedStep(ctx context.Context, stepIndex int, p PreparedStep
 		return r.runStep(ctx, stepIndex, p)
 	}
 
-	if err := r.exec(ctx, resetSettingsSQL+r.durableSettingsSQL()); err != nil {
+	if err := r.exec(ctx, cleanSessionSQL+resetSettingsSQL+r.durableSettingsSQL()); err != nil {
 		return r.ExplainReadError(err)
 	}
 	if err := p.Observer.BeforeFile(ctx, r.conn, r.HistoryTable()); err != nil {
+		return r.rollBackAndReport(ctx, p, Failure{InRecord: true}, err)
+	}
+	runWork := func(ctx context.Context, work lockwait.Work) error { return r.runWork(ctx, p, work) }
+	if err := p.Observer.Prepare(ctx, r.conn, runWork); err != nil {
 		return r.rollBackAndReport(ctx, p, Failure{InRecord: true}, err)
 	}
 	if err := r.runStep(ctx, stepIndex, p); err != nil {

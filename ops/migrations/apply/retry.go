@@ -56,6 +56,7 @@ func (r *run) retryWhileLocked(
 	wait.order = order
 	wait.isInsideFile = first > 0
 	r.includeSaving(wait, p)
+	do = r.withCatchUp(ctx, p, do)
 
 	var spent time.Duration // on attempts and pauses, since the first conflict
 	for retry := 0; ; retry++ {

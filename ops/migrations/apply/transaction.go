@@ -17,7 +17,10 @@ import (
 
 // cleanSessionSQL removes what an earlier file left in the session, except for the locks. DISCARD ALL would release
 // them.
-const cleanSessionSQL = "CLOSE ALL; UNLISTEN *; DEALLOCATE ALL; DISCARD TEMP; DISCARD SEQUENCES; "
+const cleanSessionSQL = cleanAttemptSQL + "DISCARD TEMP; "
+
+// cleanAttemptSQL removes what a rollback leaves of an attempt.
+const cleanAttemptSQL = "CLOSE ALL; UNLISTEN *; DEALLOCATE ALL; DISCARD SEQUENCES; "
 
 // resetSettingsSQL resets what a file has set, so that it affects neither dbbot's own statements nor the next file.
 const resetSettingsSQL = "SET SESSION AUTHORIZATION DEFAULT; RESET ROLE; RESET ALL; "
@@ -90,7 +93,12 @@ func (r *run) beginAndRecordStart(
 	ctx context.Context, stepIndex int, p PreparedStep,
 	check func(planner.HistoryStep) planner.HistoryStatement, start func(planner.HistoryStep) []planner.HistoryStatement,
 ) error {
-	if err := r.exec(ctx, cleanSessionSQL+resetSettingsSQL+r.durableSettingsSQL()+"; BEGIN; "+r.createMissingTablesSQL(r.existing)); err != nil {
+	cleanSQL := cleanSessionSQL
+	if p.Observer != nil { // the temporary tables are the observer's
+		cleanSQL = cleanAttemptSQL
+	}
+	beginSQL := resetSettingsSQL + r.durableSettingsSQL() + "; BEGIN; " + r.createMissingTablesSQL(r.existing)
+	if err := r.exec(ctx, cleanSQL+beginSQL); err != nil {
 		return err
 	}
 	b := &pgx.Batch{}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/jackc/pgerrcode"
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
@@ -26,6 +27,9 @@ func (a Addition) newCount() saved.Count {
 func (a Addition) buildHasValueSQL() string {
 	if a.Column == "" {
 		return "true"
+	}
+	if a.LossSQL != "" {
+		return a.LossSQL
 	}
 
 	const initialSQL = `(SELECT (attmissingval::text::text[])[1] FROM pg_attribute
@@ -95,6 +99,10 @@ func (c *counter) countAddition(ctx context.Context, since *LaterWrites, r *Reve
 		return
 	}
 
+	if a.LossSQL != "" {
+		destroyed.Reason = saved.Narrowed
+		destroyed.IsUnknown = destroyed.IsUnknown && !pgerrcode.IsDataException(connect.SQLState(c.Cause))
+	}
 	destroyed.Rows = sum.laterRows
 	destroyed.IsUpperLimit = a.Column != "" && !a.IsUnwritten && r.MayWrite
 	since.Destroyed = saved.AppendCount(since.Destroyed, destroyed)
@@ -118,6 +126,7 @@ func (r *Reverse) markUnwrittenAdditions(file File) {
 	for i, a := range r.Additions {
 		table := file.After.findTable(a.Table)
 		isPartitioned := table == nil || !table.Facts.HasRows
-		r.Additions[i].IsUnwritten = a.Column != "" && !isPartitioned && !slices.Contains(written, a.Table)
+		isUnwritten := a.Column != "" && !isPartitioned && !slices.Contains(written, a.Table)
+		r.Additions[i].IsUnwritten = isUnwritten || a.LossSQL != ""
 	}
 }

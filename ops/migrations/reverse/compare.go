@@ -31,15 +31,17 @@ const growthSQL = `SELECT /* dbbot */ count(*) FILTER (WHERE was IS NULL) - coun
 // finish needs one round trip.
 func (s *saver) finish(ctx context.Context, tx *pgx.Conn) error {
 	statements := []string{connect.TransactionSettingsSQL(textSettings), writesSQL}
-	for i, t := range s.Tables {
-		statements = append(statements, s.listComparisons(t, buildCopyName(i))...)
-		if !t.IsCopied() {
-			statements = append(statements,
-				fmt.Sprintf(growthSQL, s.findOID(t), s.table, t.BuildIsSavedSQL()), "DROP FUNCTION "+buildCopyName(i))
-		}
-		statements = append(statements, "DROP TABLE "+buildCopyName(i))
+	if s.HasLargeTables() {
+		statements = append(statements, listLargeSettings()...)
 	}
-	if s.HasUnloggedRows {
+	for i, t := range s.Tables {
+		statements = append(statements, s.listComparisons(t, i)...)
+	}
+	if s.HasLargeTables() {
+		statements = append(statements, "DROP INDEX "+saved.Schema+"."+s.nameUnfinishedIndex(),
+			"SELECT /* dbbot */ pg_table_size("+ops.QuoteLiteral(s.UndoTable)+") AS bytes")
+	}
+	if s.isUnlogged {
 		statements = append(statements, "SELECT /* dbbot */ EXISTS (TABLE "+s.UndoTable+") AS has_rows")
 	}
 	values, err := queryScript(ctx, tx, statements)
@@ -47,6 +49,11 @@ func (s *saver) finish(ctx context.Context, tx *pgx.Conn) error {
 		return err
 	}
 	s.HasUnloggedRows = values["has_rows"] == "t"
+	if s.HasLargeTables() {
+		if err := s.checkSavedBytes(parseCount(values["bytes"])); err != nil {
+			return err
+		}
+	}
 
 	var writes map[uint32]tableWrites
 	if err := json.Unmarshal([]byte(values["writes"]), &writes); err != nil {
@@ -54,7 +61,7 @@ func (s *saver) finish(ctx context.Context, tx *pgx.Conn) error {
 	}
 	var unsaved []saved.TableName
 	for _, oid := range slices.Sorted(maps.Keys(s.writesBefore)) {
-		if now, exists := writes[oid]; exists && !s.hasSavedWrites(oid, now, values[fmt.Sprint("growth_", oid)]) {
+		if now, exists := writes[oid]; exists && !s.hasSavedWrites(oid, now, values) {
 			unsaved = append(unsaved, s.writesBefore[oid].Name)
 		}
 	}
@@ -67,11 +74,11 @@ func (s *saver) finish(ctx context.Context, tx *pgx.Conn) error {
 	return reason
 }
 
-// hasSavedWrites gets no growth for a table that the saver has copied whole, or not at all.
-func (s *saver) hasSavedWrites(oid uint32, now tableWrites, growth string) bool {
+// hasSavedWrites takes what the comparisons have selected.
+func (s *saver) hasSavedWrites(oid uint32, now tableWrites, values map[string]string) bool {
 	before := s.writesBefore[oid]
 	isCompared := func(t SavedTable) bool { return t.Name == before.Name && t.IsWritten }
-	if slices.ContainsFunc(s.ListCopiedTables(), isCompared) {
+	if slices.ContainsFunc(s.ListLockedTables(), isCompared) {
 		return true
 	}
 
@@ -79,38 +86,80 @@ func (s *saver) hasSavedWrites(oid uint32, now tableWrites, growth string) bool 
 	deletes := now.Deletes - before.Deletes
 	updates := now.Updates - before.Updates
 	isRewritten := now.FileNode != before.FileNode
+	if versions, hasTriggers := values[fmt.Sprint("versions_", oid)]; hasTriggers {
+		return versions == fmt.Sprint(inserts+deletes+2*updates) && !isRewritten
+	}
 	if slices.Contains(s.FilledTables, before.Name) {
 		updates = 0
 		isRewritten = false
 	}
 
+	growth := values[fmt.Sprint("growth_", oid)]
 	if growth == "" {
 		return inserts+deletes+updates == 0 && !isRewritten
 	}
 	return deletes+updates <= s.savedWrites[oid] && growth == fmt.Sprint(inserts-deletes) && !isRewritten
 }
 
-// listComparisons saves a deleted or inserted row whole. Of an updated row, it saves the columns that differ.
-func (s *saver) listComparisons(t SavedTable, copyName string) []string {
-	copied := func(c saved.Column) string {
-		if !t.copiesColumn(c) {
-			return "NULL"
-		}
-		return "b." + c.Name
+// listComparisons returns the statements that fill the undo table, and that drop what the saving of a table has created.
+func (s *saver) listComparisons(t SavedTable, index int) []string {
+	copyName := buildCopyName(index)
+	dropSQL := "DROP TABLE " + copyName
+	switch {
+	case t.isCopiedEarly():
+		return s.listEarlyComparisons(t, index)
+	case t.hasOwnTriggers():
+		return s.listTriggerComparisons(t, index)
+	case t.IsDropped() || !t.IsWritten:
+		valuesSQL := t.buildDroppedValuesSQL(t.buildCopiedSQL)
+		return []string{s.buildInsertSQL(t) + valuesSQL + " FROM " + copyName + " b", dropSQL}
+	case t.IsCopied():
+		return []string{s.buildComparisonSQL(t, copyName, t.buildFullJoinSQL("ONLY "+string(t.NameAfter))), dropSQL}
 	}
-	present := func(c saved.Column) string { return buildTextSQL(c.NameAfter) }
-	insertSQL := fmt.Sprintf("INSERT /* dbbot */ INTO %s SELECT 0, %s, ", s.table, t.Name.FormatLiteral())
+
+	statements := ops.Map(s.listKeyJoins(t), func(joinSQL string) string {
+		return s.buildComparisonSQL(t, copyName, joinSQL)
+	})
+	return append(statements,
+		fmt.Sprintf(growthSQL, s.findOID(t), s.table, t.BuildIsSavedSQL()), "DROP FUNCTION "+copyName, dropSQL)
+}
+
+// buildInsertSQL lacks the columns key, was and became.
+func (s *saver) buildInsertSQL(t SavedTable) string {
+	return fmt.Sprintf("INSERT /* dbbot */ INTO %s SELECT 0, %s, ", s.table, t.Name.FormatLiteral())
+}
+
+// buildDroppedValuesSQL returns key, was and became for a row that the file has not changed otherwise.
+func (s SavedTable) buildDroppedValuesSQL(value func(saved.Column) string) string {
+	becameSQL := "'{}'::jsonb"
+	if s.IsDropped() {
+		becameSQL = "NULL::jsonb"
+	}
+	return saved.BuildObjectSQL(s.ListKey(), value) + ", " +
+		saved.BuildObjectSQL(s.ListDroppedColumns(), value) + ", " + becameSQL
+}
+
+func (s SavedTable) buildCopiedSQL(c saved.Column) string {
+	if !s.copiesColumn(c) {
+		return "NULL"
+	}
+	return "b." + c.Name
+}
+
+// buildPresentSQL returns the value after the file, in the form of the column's earlier type.
+func (s SavedTable) buildPresentSQL(c saved.Column) string {
+	if s.hasOwnTriggers() && !s.copiesColumn(c) {
+		return "NULL"
+	}
+	return c.Cast.Apply("t."+c.NameAfter) + `::text COLLATE "C"`
+}
+
+// buildComparisonSQL saves a deleted or inserted row whole. Of an updated row, it saves the columns that differ. It
+// takes the rows b, and their join with the rows t.
+func (s *saver) buildComparisonSQL(t SavedTable, beforeSQL, joinSQL string) string {
+	copied := t.buildCopiedSQL
+	present := t.buildPresentSQL
 	key := t.ListKey()
-
-	if t.IsDropped() || !t.IsWritten {
-		became := "'{}'"
-		if t.IsDropped() {
-			became = "NULL"
-		}
-		return []string{insertSQL + fmt.Sprintf("%s, %s, %s FROM %s b",
-			saved.BuildObjectSQL(key, copied), saved.BuildObjectSQL(t.ListDroppedColumns(), copied), became, copyName)}
-	}
-
 	surviving := t.ListSurvivingColumns()
 	buildDifferencesSQL := func(value func(saved.Column) string) string {
 		return joinMapped(ops.Filter(surviving, t.copiesColumn), " || ", func(c saved.Column) string {
@@ -132,28 +181,28 @@ func (s *saver) listComparisons(t SavedTable, copyName string) []string {
 	keySQL := saved.BuildObjectSQL(key, func(c saved.Column) string {
 		return "coalesce(" + copied(c) + ", " + present(c) + ")"
 	})
-	return ops.Map(s.listJoins(t), func(joinSQL string) string {
-		return insertSQL + fmt.Sprintf(compareSQL, keySQL, saved.BuildObjectSQL(t.Columns, copied), wasSQL,
-			saved.BuildObjectSQL(surviving, present), buildDifferencesSQL(present), copyName, joinSQL)
-	})
+	return s.buildInsertSQL(t) + fmt.Sprintf(compareSQL, keySQL, saved.BuildObjectSQL(t.Columns, copied), wasSQL,
+		saved.BuildObjectSQL(surviving, present), buildDifferencesSQL(present), beforeSQL, joinSQL)
 }
 
-// listJoins pairs the copy with the rows that may differ. A row that the transaction has written has its id as xmin.
-func (s *saver) listJoins(t SavedTable) []string {
+// buildFullJoinSQL pairs a copy with the rows that may differ. A written row has another xmin.
+func (s SavedTable) buildFullJoinSQL(afterSQL string) string {
+	joinSQL := "FULL JOIN " + afterSQL + " t ON " + joinMapped(s.ListKey(), " AND ", func(c saved.Column) string {
+		return "b." + c.Name + " = " + s.buildPresentSQL(c)
+	})
+	if len(s.ListDroppedColumns()) > 0 {
+		return joinSQL
+	}
+	return joinSQL + " WHERE b.dbbot_version IS DISTINCT FROM t.xmin"
+}
+
+// listKeyJoins finds the rows of some statements. A row that the transaction has written has its id as xmin.
+func (s *saver) listKeyJoins(t SavedTable) []string {
 	joinSQL := " JOIN ONLY " + string(t.NameAfter) + " t ON " +
 		joinMapped(t.ListKey(), " AND ", func(c saved.Column) string {
-			if t.IsCopied() {
-				return "b." + c.Name + " = " + buildTextSQL(c.NameAfter)
-			}
 			return c.BuildEqualitySQL("b."+t.buildKeyName(c), "t."+c.NameAfter)
 		})
-
-	switch {
-	case len(t.ListDroppedColumns()) > 0:
-		return []string{"FULL" + joinSQL}
-	case t.IsCopied():
-		return []string{"FULL" + joinSQL + " WHERE b.dbbot_version IS DISTINCT FROM t.xmin"}
-	case slices.Contains(s.FilledTables, t.Name):
+	if slices.Contains(s.FilledTables, t.Name) {
 		return []string{"LEFT" + joinSQL}
 	}
 

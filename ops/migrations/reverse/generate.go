@@ -134,9 +134,22 @@ var renameOrder = []string{
 	kindFunction, kindSequence, kindView, kindTable, kindEnum, kindType, kindSchema,
 }
 
+const replacedColumnPrefix = "dbbot_replaced_"
+
 // listRenames returns the statements that give surviving objects their earlier names and schemas.
 func listRenames(before, after Reading) (renames []statement) {
 	earlier := before.mapByID()
+	replacesColumn := func(o *object) bool {
+		if o.Kind != kindColumn || earlier[o.ID] != nil {
+			return false
+		}
+		table := earlier[after[o.Parent].ID]
+		return table != nil && before["COLUMN "+table.Facts.Table+"."+o.Name] != nil
+	}
+	for _, o := range after.list(replacesColumn) { // it then counts as new, and the earlier one as missing
+		renames = append(renames, statement{SQL: fmt.Sprint(o.RenameSQL, replacedColumnPrefix, o.Number)})
+	}
+
 	for _, o := range sortByKind(after.list(func(o *object) bool { return earlier[o.ID] != nil }), renameOrder) {
 		old := earlier[o.ID]
 		oldSchema := before["SCHEMA "+old.Facts.Schema]
@@ -167,7 +180,7 @@ var (
 	}
 	droppedLastKinds  = []string{kindColumn, kindSequence, kindFunction, kindType, kindEnum, kindExtension, kindSchema}
 	kindsBeforeValues = []string{
-		kindSchema, kindEnum, kindType, kindSequence, kindFunction, kindTable, kindColumn, kindDefault,
+		kindSchema, kindEnum, kindType, kindSequence, kindFunction, kindTable, kindColumn,
 	}
 	kindsAfterValues = []string{
 		kindNotNull, kindIdentity, kindConstraint, kindIndex, kindForeignKey, kindView, kindPolicy, kindRule,
@@ -192,9 +205,12 @@ func (g *generator) returnStructure(ctx context.Context, current, dropped Readin
 		return isGone && !g.isCreatedWithTable(o, current)
 	})
 
-	drops := g.listDrops(current, dropped.list(func(o *object) bool { return !isPart(o) }), dropped)
+	partDrops, drops := g.listDrops(current, dropped.list(func(o *object) bool { return !isPart(o) }), dropped)
 	creations := listCreations(sortByKind(missing, kindsBeforeValues), current, dropped)
-	failed, err := g.try(ctx, slices.Concat(drops, creations), &g.reverse.First)
+	toText, retypes, lastRetypes := g.listRetypes(current)
+	defaults, lastDefaults := g.listDefaults(missing, current, dropped)
+	failed, err := g.try(ctx, slices.Concat(partDrops, toText, drops, creations, retypes, defaults),
+		&g.reverse.First)
 	if err == nil && len(failed) > 0 { // a new table and a new function may need each other
 		parts := ops.Map(sortByKind(dropped.list(isPart), partKinds), buildDrop)
 		failed, err = g.try(ctx, slices.Concat(parts, failed), &g.reverse.First)
@@ -203,8 +219,9 @@ func (g *generator) returnStructure(ctx context.Context, current, dropped Readin
 		return err
 	}
 
+	// The proof reports what still fails.
 	creations = listCreations(sortByKind(missing, kindsAfterValues), current, dropped)
-	_, err = g.try(ctx, slices.Concat(creations, failed), &g.reverse.Last) // the proof reports what still fails
+	_, err = g.try(ctx, slices.Concat(lastRetypes, lastDefaults, creations, failed), &g.reverse.Last)
 	for _, o := range missing {
 		g.reverse.watchCreatedObject(o, current[o.Key] == nil || dropped[o.Key] != nil)
 
@@ -231,8 +248,9 @@ func (g *generator) findObjectsToDrop(ctx context.Context, current Reading) (Rea
 	}
 
 	var ids []string
+	retyped := g.listRetypedIDs(current)
 	batch := g.newBatch()
-	batch.Queue(dependentsSQL, slices.AppendSeq([]string{}, maps.Keys(dropped.mapByID()))).
+	batch.Queue(dependentsSQL, append(slices.AppendSeq([]string{}, maps.Keys(dropped.mapByID())), retyped...)).
 		Query(connect.CollectInto(&ids, pgx.RowTo[string]))
 	err := g.conn.SendBatch(ctx, batch).Close()
 
@@ -266,10 +284,8 @@ func (g *generator) isCreatedWithTable(o *object, current Reading) bool {
 func buildDrop(o *object) statement { return statement{SQL: o.DropSQL, IsDrop: true} }
 
 // listDrops drops all tables with one statement, because their foreign keys may form a circle.
-func (g *generator) listDrops(current Reading, objects []*object, dropped Reading) []statement {
+func (g *generator) listDrops(current Reading, objects []*object, dropped Reading) (parts, drops []statement) {
 	slices.Reverse(objects)
-	drops := ops.Map(sortByKind(objects, partKinds), buildDrop)
-
 	if tables := sortByKind(objects, []string{kindTable}); len(tables) > 0 {
 		names := joinMapped(tables, ", ", func(o *object) string { return o.Facts.Table })
 		drops = append(drops, statement{SQL: "DROP TABLE " + names})
@@ -283,7 +299,7 @@ func (g *generator) listDrops(current Reading, objects []*object, dropped Readin
 		}
 		drops = append(drops, buildDrop(o))
 	}
-	return drops
+	return ops.Map(sortByKind(objects, partKinds), buildDrop), drops
 }
 
 // buildEnumReplacement creates the type again, because PostgreSQL cannot remove one of its values.
@@ -292,7 +308,7 @@ func (g *generator) buildEnumReplacement(enum *object, current, dropped Reading)
 	sql := enum.RenameSQL + temporaryName + ";\n" + g.wanted[enum.Key].CreateSQL + ";\n"
 
 	for _, column := range current.list(func(o *object) bool { return o.Facts.ElementOID == enum.OID }) {
-		if column.Kind != kindColumn || dropped[column.Key] != nil {
+		if column.Kind != kindColumn || dropped[column.Key] != nil || g.returnsAsText(column) {
 			continue
 		}
 		text := "text"

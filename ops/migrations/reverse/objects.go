@@ -184,6 +184,7 @@ func queueObjects(batch *pgx.Batch, history toolhistory.TableName, columns, isRe
 		"{provider roles}", ownership.ProviderRolesSQL,
 		"{schemas}", ownership.SchemasSQL,
 		"{is read}", isReadSQL,
+		"{temporary prefix}", ownership.TemporaryPrefix,
 		"{operator schema}", catalog.OperatorSchemaSQL("atttypid"),
 	).Replace(objectsTemplateSQL)
 

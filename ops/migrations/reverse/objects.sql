@@ -37,7 +37,7 @@ WITH /* dbbot */ members AS MATERIALIZED (
     concat(nullif(attstorage, typstorage), attcompression, nullif(attstattarget, -1), attoptions) AS tuning
   FROM pg_attribute JOIN relations r ON r.oid = attrelid JOIN pg_type t ON t.oid = atttypid
     LEFT JOIN pg_attrdef d ON (adrelid, adnum) = (attrelid, attnum)
-  WHERE attnum > 0 AND NOT attisdropped AND relkind <> 'S'
+  WHERE attnum > 0 AND NOT attisdropped AND relkind <> 'S' AND NOT starts_with(attname, '{temporary prefix}')
 ), declarations AS MATERIALIZED (
   SELECT attrelid, string_agg(concat(E'\n  ', declaration, ' DEFAULT ' || default_sql,
     CASE WHEN attnotnull THEN ' NOT NULL' END), ',' ORDER BY attnum) AS list
@@ -144,7 +144,7 @@ AS MATERIALIZED (
         SELECT FROM pg_index WHERE indrelid = conrelid AND indpred IS NULL AND indkey[0] = ANY (conkey)))
   FROM pg_constraint c LEFT JOIN relations r ON r.oid = conrelid LEFT JOIN types t ON t.oid = contypid,
     LATERAL (SELECT coalesce(r.key, t.key) AS holder, conislocal AND conparentid = 0 AND contype <> 'n' AS is_own) o
-  WHERE holder IS NOT NULL AND contype <> 't'
+  WHERE holder IS NOT NULL AND contype <> 't' AND NOT starts_with(conname, '{temporary prefix}')
 
   UNION ALL SELECT 'pg_class'::regclass, i.oid, 0, CASE WHEN i.relispartition THEN 'other' ELSE 'index' END,
     'INDEX ' || i.oid::regclass, r.key, quote_ident(i.relname), NULL, NULL, NULL, pg_get_indexdef(i.oid),
@@ -154,13 +154,15 @@ AS MATERIALIZED (
       'IsUnique', indisunique AND indisvalid AND indpred IS NULL AND indexprs IS NULL)
   FROM pg_index JOIN pg_class i ON i.oid = indexrelid JOIN relations r ON r.oid = indrelid
   WHERE i.oid NOT IN (SELECT conindid FROM pg_constraint WHERE contype <> 'f')
+    AND NOT starts_with(i.relname, '{temporary prefix}')
 
   UNION ALL SELECT t.tableoid, t.oid, 0, CASE tgparentid WHEN 0 THEN 'trigger' ELSE 'other' END,
     format('TRIGGER %I ON %s', tgname, r.name), r.key, quote_ident(tgname), NULL, NULL, NULL, pg_get_triggerdef(t.oid),
     CASE tgparentid WHEN 0 THEN pg_get_triggerdef(t.oid) ELSE '' END, CASE WHEN tgparentid <> 0 THEN '' END,
     json_build_object('TableOID', tgrelid::bigint, 'FiresOnUpdate', tgtype & 16 > 0, 'FunctionOID', tgfoid::bigint,
       'EnableSQL', CASE tgenabled WHEN 'O' THEN 'ENABLE' WHEN 'A' THEN 'ENABLE ALWAYS' END)
-  FROM pg_trigger t JOIN relations r ON r.oid = tgrelid WHERE NOT tgisinternal
+  FROM pg_trigger t JOIN relations r ON r.oid = tgrelid
+  WHERE NOT tgisinternal AND NOT starts_with(tgname, '{temporary prefix}')
 
   UNION ALL SELECT p.tableoid, p.oid, 0, 'policy', format('POLICY %I ON %s', polname, r.name), r.key,
     quote_ident(polname), NULL, NULL, NULL, NULL,
@@ -240,6 +242,7 @@ AS MATERIALIZED (
       CASE tgenabled WHEN 'D' THEN 'DISABLE' WHEN 'A' THEN 'ENABLE ALWAYS' ELSE 'ENABLE REPLICA' END, tgname),
     format('ALTER %s ENABLE TRIGGER %I', key, tgname)
   FROM pg_trigger JOIN relations r ON r.oid = tgrelid WHERE NOT tgisinternal AND tgenabled <> 'O'
+    AND NOT starts_with(tgname, '{temporary prefix}')
 
   UNION ALL SELECT '', 'setting', format('PUBLICATION %I OF %s', pubname, key), key,
     concat(to_jsonb(x) ->> 'prattrs', to_jsonb(x) ->> 'prqual'),

@@ -25,7 +25,7 @@ func (r *Reverse) planValues(file File) error {
 
 	r.MayWrite = slices.ContainsFunc(file.Script.Statements, mayWrite)
 	writes := readWrites(file)
-	r.Additions = writes.additions
+	r.Additions = slices.Concat(writes.additions, r.listNarrowings(file))
 	later := file.After.mapByID()
 	for _, o := range file.Before.list(func(o *object) bool { return o.Kind == kindSequence && later[o.ID] == nil }) {
 		r.Sequences = append(r.Sequences, SavedSequence{Name: o.Facts.Table, IsIdentity: o.Facts.IsGenerated})
@@ -63,10 +63,6 @@ func checkStatements(file script.Script) error {
 	}
 
 	for _, s := range listExecuted(file) {
-		if sqltree.HasAlterCommand(s.Node, pg.AlterTableType_AT_AlterColumnType) {
-			return newReason("It sets the type of a column, and dbbot does not reverse that.")
-		}
-
 		movesSequence := s.Node.GetTruncateStmt().GetRestartSeqs()
 		if s.Node.GetCreateFunctionStmt() == nil {
 			sqltree.Walk(s.Node, func(n *pg.Node) {
@@ -81,16 +77,13 @@ func checkStatements(file script.Script) error {
 	return nil
 }
 
-// checkReplacements refuses a file after which a name has other values, because an equal schema would hide that.
+// checkReplacements refuses a file after which a name has other values, because an equal schema would hide that. A
+// replaced column is dropped and added again: see listRenames.
 func checkReplacements(file File) error {
 	later := file.After.mapByID()
-	for _, o := range file.Before.list(func(o *object) bool { return slices.Contains(kindsWithContent, o.Kind) }) {
-		key := o.Key
-		if table := file.Before[o.Parent]; o.Kind == kindColumn && later[table.ID] != nil {
-			key = "COLUMN " + later[table.ID].Facts.Table + "." + o.Name
-		}
-
-		successor := file.After[key]
+	hasContent := func(o *object) bool { return o.Kind != kindColumn && slices.Contains(kindsWithContent, o.Kind) }
+	for _, o := range file.Before.list(hasContent) {
+		successor := file.After[o.Key]
 		switch {
 		case o.Kind == kindExtension && later[o.ID] == nil:
 			return newReason("It drops %s, whose data dbbot cannot save.", describeKey(o.Key))

@@ -18,6 +18,7 @@ import (
 // fileWrites is what the statements of a file do, by their indexes.
 type fileWrites struct {
 	File
+	earlier     map[string]*object // by ID
 	additions   []Addition
 	all         []effects.Effect
 	byStatement map[int][]effects.Effect
@@ -28,6 +29,7 @@ type fileWrites struct {
 
 func readWrites(file File) fileWrites {
 	w := fileWrites{File: file, additions: listAdditions(file), byStatement: map[int][]effects.Effect{}}
+	w.earlier = file.Before.mapByID()
 	w.all = effects.NewReader(nil).ReadFile("", file.Script)
 	for _, e := range w.all {
 		w.byStatement[e.Statement] = append(w.byStatement[e.Statement], e)
@@ -73,9 +75,23 @@ func (f fileWrites) findPlainWrite(statement int) (_ effects.Effect, isPlain boo
 // isAddition reports whether the effect concerns a new table, or a new column.
 func (f fileWrites) isAddition(e effects.Effect) bool {
 	return slices.ContainsFunc(f.additions, func(a Addition) bool {
-		fillsColumn := e.Is(effects.Update) && ops.UnquoteName(a.Column) == e.Name
-		return isOfTable(e, a.Table) && (a.Column == "" || fillsColumn)
+		return isOfTable(e, a.Table) && (a.Column == "" || f.fillsNewColumn(e, a))
 	})
+}
+
+// fillsNewColumn goes by the name that the column has at first, because it may get that of a dropped column later.
+func (f fileWrites) fillsNewColumn(e effects.Effect, a Addition) bool {
+	if !e.Is(effects.Update) {
+		return false
+	}
+
+	table := f.earlier[f.After.findTable(a.Table).ID]
+	isOld := f.Before["COLUMN "+table.Facts.Table+"."+sqltree.QuoteIdentifier(e.Name)] != nil
+	isAdded := slices.ContainsFunc(f.all, func(other effects.Effect) bool {
+		addsColumn := other.Is(effects.Create) && other.Object == effects.Column
+		return addsColumn && other.Name == e.Name && isOfTable(other, a.Table)
+	})
+	return !isOld && (isAdded || ops.UnquoteName(a.Column) == e.Name)
 }
 
 func (f fileWrites) changesOldValues(e effects.Effect) bool {
@@ -96,7 +112,7 @@ func (f fileWrites) needsCopy(e effects.Effect) bool {
 func (f fileWrites) isFilled(names ...saved.TableName) bool {
 	hasNewColumn := false
 	for _, e := range ops.Filter(f.all, func(e effects.Effect) bool { return isOfTable(e, names...) }) {
-		if e.Is(effects.Insert) || (f.changesOldValues(e) && !hasNewColumn) {
+		if e.Is(effects.Insert, effects.Retype) || (f.changesOldValues(e) && !hasNewColumn) {
 			return false
 		}
 		hasNewColumn = hasNewColumn || (e.Is(effects.Create) && e.Object == effects.Column)
@@ -140,11 +156,18 @@ func (f fileWrites) listSavedStatements(filledTables []saved.TableName) (stateme
 func (f fileWrites) skipUnassignedColumns(t *SavedTable) {
 	isAssigned := map[string]bool{}
 	for _, e := range f.all {
-		if !f.isReadable || e.Is(effects.Delete, effects.Rename) {
+		renamesColumn := e.Is(effects.Rename) && (e.Object == effects.Column || e.IsOfRelation())
+		if !f.isReadable || e.Is(effects.Delete) || renamesColumn {
 			return
 		}
-		isAssigned[e.Name] = isAssigned[e.Name] || e.Is(effects.Update)
+		isAssigned[e.Name] = isAssigned[e.Name] || e.Is(effects.Update, effects.Retype)
 	}
+
+	// The saver takes a row with another key for a deleted and a new one, which need all columns.
+	mayChangeKey := slices.ContainsFunc(t.ListKey(), func(c saved.Column) bool {
+		return isAssigned[ops.UnquoteName(c.Name)] && !f.widensKey(*t, c)
+	})
+	t.SkipsColumns = !mayChangeKey && !f.mayAddRowsOrCascadeKeys(*t)
 
 	for i, c := range t.Columns {
 		mayCascade := slices.ContainsFunc(t.ForeignKeys, func(key saved.ForeignKey) bool {
@@ -152,6 +175,40 @@ func (f fileWrites) skipUnassignedColumns(t *SavedTable) {
 		})
 		t.Columns[i].IsSkipped = !c.IsKey && !mayCascade && !isAssigned[ops.UnquoteName(c.Name)]
 	}
+}
+
+// widensKey reports whether the file only casts an integer of the key, so that each row keeps its key.
+func (f fileWrites) widensKey(t SavedTable, c saved.Column) bool {
+	integers := []string{"smallint", "integer", "bigint"}
+	return slices.Contains(integers, c.Type) && !slices.ContainsFunc(f.all, func(e effects.Effect) bool {
+		return e.AssignsValues() && e.Name == ops.UnquoteName(c.Name) && isOfTable(e, t.Name)
+	})
+}
+
+func (f fileWrites) mayAddRowsOrCascadeKeys(t SavedTable) bool {
+	keyColumns := ops.Map(t.ListKey(), getNameBefore)
+	return slices.ContainsFunc(f.all, func(e effects.Effect) bool {
+		mayCascade := e.Is(effects.Update) && slices.ContainsFunc(t.ForeignKeys, func(key saved.ForeignKey) bool {
+			return key.Table == t.Name && ops.ContainsAny(key.Columns, keyColumns) && isOfTable(e, key.ReferencedTable)
+		})
+		return mayCascade || e.Is(effects.Truncate) || (e.Is(effects.Insert) && !f.isAddition(e))
+	})
+}
+
+// findFirstWrite returns the first statement that may write or rewrite a table, or else the number of statements.
+func (f fileWrites) findFirstWrite(t SavedTable) int {
+	if !t.IsRewritten && !slices.Contains(f.WrittenTables, f.Before.findTable(t.Name).OID) {
+		return len(f.Script.Statements)
+	}
+
+	first, _ := ops.Find(f.all, func(e effects.Effect) bool {
+		mayRewrite := e.Is(effects.Retype, effects.Create, effects.Alter) && e.Command != nil
+		if isOfTable(e, t.Name, t.NameAfter) {
+			return e.WritesRows() || mayRewrite
+		}
+		return f.runsUnreadCode(e) || f.changesOldValues(e) || (!f.isReadable && e.WritesRows())
+	})
+	return first.Statement
 }
 
 // listAssignments returns the surviving columns of each statement that sets several.
@@ -177,13 +234,13 @@ func (f fileWrites) listAssignments(t SavedTable) (assignments [][]string) {
 func (f fileWrites) mayAssign(c saved.Column) bool {
 	return slices.ContainsFunc(f.all, func(e effects.Effect) bool {
 		isOfColumn := e.Name == "" || e.Name == ops.UnquoteName(c.Name) || e.Name == ops.UnquoteName(c.NameAfter)
-		return f.runsUnreadCode(e) || (e.Is(effects.Update) && isOfColumn)
+		return f.runsUnreadCode(e) || (e.Is(effects.Update, effects.Retype) && isOfColumn)
 	})
 }
 
 func (f fileWrites) mayWriteDirectly(t SavedTable) bool {
 	return slices.ContainsFunc(f.all, func(e effects.Effect) bool {
-		return f.runsUnreadCode(e) || (e.WritesRows() && isOfTable(e, t.Name, t.NameAfter))
+		return f.runsUnreadCode(e) || ((e.WritesRows() || e.Is(effects.Retype)) && isOfTable(e, t.Name, t.NameAfter))
 	})
 }
 

@@ -2,6 +2,7 @@ package reverse
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/pg/effects"
 	"github.com/dbbot/dbbot/ops/pg/script"
 	"github.com/dbbot/dbbot/ops/rows/fix"
 	"github.com/dbbot/dbbot/ops/rows/relation"
@@ -52,7 +54,8 @@ func (r *Reverse) PreviewRows(
 		copying := r.clone()
 		copying.SavedStatements = nil
 		copying.copyWhole(func(SavedTable) bool { return true })
-		if len(r.SavedStatements) > maxSavedStatements || copying.checkTables(ctx, database) == nil {
+		fits := copying.checkTables(ctx, database) == nil && copying.checkCopiedBytes(copying.Tables) == nil
+		if len(r.SavedStatements) > maxSavedStatements || fits {
 			return copying, nil
 		}
 	}
@@ -68,6 +71,7 @@ func (r *Reverse) PreviewRows(
 			r.stopSavingStatement(i)
 			r.LargeStatements = append(r.LargeStatements, i)
 			r.copyWhole(func(t SavedTable) bool { return isOfTable(write, t.Name) })
+			r.expectRows(write, estimateRows(ctx, database, settingsSQL, file.Script.Statements[i]))
 		case database.Conn.IsClosed():
 			return nil, err
 		case err != nil: // the statement may need an earlier one, and the proof judges a refusal
@@ -82,7 +86,7 @@ func (r *Reverse) PreviewRows(
 func (r *Reverse) listSavedColumns() map[string][]string {
 	columns := map[string][]string{}
 	for _, t := range r.Tables {
-		for _, c := range ops.Filter(t.Columns, t.copiesColumn) {
+		for _, c := range t.listCopiedColumns() {
 			name := string(t.Name)
 			columns[name] = append(columns[name], ops.UnquoteName(c.Name))
 		}
@@ -109,6 +113,43 @@ func previewStatement(
 	return toRowStatement(statement).PreviewRows(ctx, conn, size)
 }
 
+// estimateRows asks PostgreSQL how many rows a large statement changes. Without an answer, it returns the least number.
+func estimateRows(ctx context.Context, database connect.Reader, settingsSQL string, statement script.Statement) int64 {
+	defer connect.DiscardTransaction(ctx, database.Conn)
+
+	values, err := queryScript(ctx, database.Conn, []string{
+		connect.BeginReadOnlySQL, connect.DiscardPointSQL, settingsSQL, "SET LOCAL lock_timeout = '1s'",
+		"EXPLAIN (FORMAT JSON) " + statement.Text,
+	})
+	var plans []struct {
+		Plan struct {
+			Plans []struct {
+				Relationship string  `json:"Parent Relationship"`
+				Rows         float64 `json:"Plan Rows"`
+			}
+		}
+	}
+	if err != nil || json.Unmarshal([]byte(values["QUERY PLAN"]), &plans) != nil {
+		return relation.MaxRows
+	}
+
+	rows := int64(relation.MaxRows)
+	for _, source := range plans[0].Plan.Plans {
+		if source.Relationship == "Outer" {
+			rows = max(rows, int64(source.Rows))
+		}
+	}
+	return rows
+}
+
+func (r *Reverse) expectRows(write effects.Effect, rows int64) {
+	for i, t := range r.Tables {
+		if isOfTable(write, t.Name) {
+			r.Tables[i].expectedRows += rows
+		}
+	}
+}
+
 func (r *Reverse) copyWhole(isChosen func(SavedTable) bool) {
 	for i, t := range r.Tables {
 		if isChosen(t) {
@@ -117,13 +158,16 @@ func (r *Reverse) copyWhole(isChosen func(SavedTable) bool) {
 	}
 }
 
-// CheckTables returns a reverse with the sizes that the tables have now, and with the time of their saving. It returns
-// an *ops.Error if the role cannot save them.
-func (r *Reverse) CheckTables(ctx context.Context, database connect.Reader) (*Reverse, error) {
+// CheckTables returns a reverse for the sizes that the tables have now, with the time and the space of their saving.
+// It returns an *ops.Error if the role cannot save them.
+func (r *Reverse) CheckTables(ctx context.Context, database connect.Reader, limits Limits) (*Reverse, error) {
 	r = r.clone()
+	r.CopiedBytes = limits.CopiedBytes
 	if err := r.checkTables(ctx, database); err != nil || len(r.Tables) == 0 {
 		return r, err
 	}
+
+	r.chooseSources()
 
 	startedAt := time.Now()
 	if err := database.Conn.Ping(ctx); err != nil {
@@ -136,9 +180,9 @@ func (r *Reverse) CheckTables(ctx context.Context, database connect.Reader) (*Re
 	}
 
 	const minRowBytes = 32
-	mayBeLarge := func(t SavedTable) bool { return !t.IsCopied() && t.Bytes > relation.MaxRows*minRowBytes }
+	mayBeLarge := func(t SavedTable) bool { return t.isSavedByStatement() && t.Bytes > relation.MaxRows*minRowBytes }
 	r.MayExceedRows = r.MayExceedRows && slices.ContainsFunc(r.Tables, mayBeLarge)
-	return r, nil
+	return r, r.estimateLargeTables(ctx, database, limits.Room)
 }
 
 func (s SavedTable) estimateReadingTime() time.Duration {
@@ -148,7 +192,7 @@ func (s SavedTable) estimateReadingTime() time.Duration {
 		return atOneBytePerSecond / comparedBytesPerSecond
 	case s.IsCopied():
 		return atOneBytePerSecond / copiedBytesPerSecond
-	case s.MayGetRows:
+	case s.MayGetRows && s.isSavedByStatement():
 		return atOneBytePerSecond / searchedBytesPerSecond
 	}
 	return 0

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -102,7 +103,7 @@ func (p *proof) compareRows(ctx context.Context) error {
 		}
 	}
 
-	s := &saver{Reverse: r}
+	s := &saver{Reverse: r, table: saved.NewMigrationUndoTable(0, time.Now(), 0)}
 	checksumsSQL := append([]string{connect.TransactionSettingsSQL(textSettings)}, r.listChecksumQueries()...)
 	before, err := queryScript(ctx, p.conn, checksumsSQL)
 	if err != nil {
@@ -112,7 +113,7 @@ func (p *proof) compareRows(ctx context.Context) error {
 		return err
 	}
 
-	if err := connect.ExecScript(ctx, p.conn, p.resetSQL, r.FormatSQL(Choices{}), runDeferredSQL); err != nil {
+	if err := connect.ExecScript(ctx, p.conn, p.resetSQL, r.formatWithRows(r.describeRows(Choices{})), runDeferredSQL); err != nil {
 		return &ops.Error{Message: "Its reverse failed on a copy of the rows.", Cause: err}
 	}
 	after, err := queryScript(ctx, p.conn, checksumsSQL)
@@ -150,6 +151,11 @@ func (p *proof) omitForeignKeys(ctx context.Context, r *Reverse) error {
 }
 
 func (p *proof) runAndSave(ctx context.Context, s *saver) error {
+	for _, work := range s.listWork(ctx, p.conn) {
+		if err := work.Run(func(string) {}); err != nil {
+			return err
+		}
+	}
 	if err := s.begin(ctx, p.conn); err != nil {
 		return err
 	}

@@ -82,7 +82,7 @@ func (p *proof) saveWrittenTables(statement int, written fix.WrittenTables, name
 
 	isUseful := false
 	for i, t := range p.reverse.Tables {
-		isUseful = isUseful || (!t.IsCopied() && slices.Contains(found, t.Name))
+		isUseful = isUseful || (t.isSavedByStatement() && slices.Contains(found, t.Name))
 		if slices.Contains(listNames(written.Added), t.Name) {
 			p.reverse.Tables[i].MayGetRows = true
 		}
@@ -106,7 +106,7 @@ func (p *proof) saveTable(name saved.TableName, method savingMethod) error {
 
 	r := p.reverse
 	planned, isPlanned := ops.Find(r.Tables, func(t SavedTable) bool { return t.Name == name })
-	if isPlanned && planned.IsCopied() {
+	if isPlanned && planned.Method == byCopy {
 		method = byCopy
 	}
 	if isPlanned && planned.IsWritten && planned.Method == method {

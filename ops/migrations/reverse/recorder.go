@@ -117,7 +117,7 @@ func explainDifference(key string) error {
 
 // BeginSaving runs before the file's statements. It returns an error only if the attempt must be repeated.
 func (r *Recorder) BeginSaving(ctx context.Context, tx *pgx.Conn, resetSQL string) error {
-	copied := r.ListCopiedTables()
+	copied := r.ListLockedTables()
 	if len(copied) > 0 {
 		r.attempts++
 	}
@@ -181,7 +181,7 @@ func (r *Recorder) prepareRepeat() bool {
 	if !hasUnsaved || r.repeats == maxRepeats {
 		return false
 	}
-	isMissed := func(t SavedTable) bool { return !t.IsCopied() && slices.Contains(unsaved.tables, t.Name) }
+	isMissed := func(t SavedTable) bool { return t.isSavedByStatement() && slices.Contains(unsaved.tables, t.Name) }
 	missed := ops.Filter(r.Tables, isMissed)
 	if len(missed) < len(unsaved.tables) {
 		return false
@@ -190,7 +190,7 @@ func (r *Recorder) prepareRepeat() bool {
 	r.repeats++
 	needsCopy := r.repeats == maxRepeats || r.times.total > cmp.Or(r.maxCheapAttempt, maxCheapAttempt)
 	isBrief := !slices.ContainsFunc(missed, r.times.forbidsLateCopy)
-	if needsCopy && isBrief && checkCopiedBytes(append(missed, r.ListCopiedTables()...)) == nil {
+	if needsCopy && isBrief && r.checkCopiedBytes(append(missed, r.listCopiedTables()...)) == nil {
 		r.copyWhole(isMissed)
 	}
 	r.failure = nil
@@ -202,12 +202,12 @@ func (r *Recorder) ListTablesToLock() []string {
 	if r.failure != nil {
 		return nil
 	}
-	return ops.Map(r.ListCopiedTables(), formatName)
+	return ops.Map(r.ListLockedTables(), formatName)
 }
 
 // SkipSaving lets the file run without an undo, because other sessions hold its tables.
 func (r *Recorder) SkipSaving() {
-	tables := DescribeTables(r.ListCopiedTables())
+	tables := DescribeTables(r.ListLockedTables())
 	r.failure = newReason("Other sessions kept dbbot from saving the values of %s.", tables)
 }
 
@@ -240,19 +240,34 @@ func (r *Recorder) runUnderSavepoint(
 	}
 
 	err := work(ctx, tx)
-	conflicts := []string{pgerrcode.LockNotAvailable, pgerrcode.DeadlockDetected, pgerrcode.QueryCanceled}
 	switch {
 	case err == nil:
 		return connect.ExecScript(ctx, tx, "RELEASE dbbot_undo", resetSQL)
-	case slices.Contains(conflicts, connect.SQLState(err)) || tx.IsClosed() || ctx.Err() != nil:
+	case isFatal(ctx, tx, err):
 		return err
 	}
 
-	r.failure = err
-	if _, hasReason := errors.AsType[*ops.Error](err); !hasReason {
-		r.failure = &ops.Error{Message: "PostgreSQL did not let dbbot save its values" + describeCode(err), Cause: err}
-	}
+	r.failure = explainSavingError(err)
 	return connect.ExecScript(ctx, tx, "ROLLBACK TO dbbot_undo", "RELEASE dbbot_undo")
+}
+
+// isFatal reports whether an error of the saving ends the attempt: a conflict of locks, or the end of the session.
+func isFatal(ctx context.Context, conn *pgx.Conn, err error) bool {
+	conflicts := []string{pgerrcode.LockNotAvailable, pgerrcode.DeadlockDetected, pgerrcode.QueryCanceled}
+	return err != nil && (slices.Contains(conflicts, connect.SQLState(err)) || conn.IsClosed() || ctx.Err() != nil)
+}
+
+func isReason(err error) bool {
+	_, hasReason := errors.AsType[*ops.Error](err)
+	return hasReason
+}
+
+// explainSavingError returns nil for nil.
+func explainSavingError(err error) error {
+	if err == nil || isReason(err) {
+		return err
+	}
+	return &ops.Error{Message: "PostgreSQL did not let dbbot save its values" + describeCode(err), Cause: err}
 }
 
 func describeCode(err error) string {

@@ -29,8 +29,9 @@ import (
 const (
 	// MaxFiles is how many of a run's last files get a reverse.
 	MaxFiles = 20
-	// MaxSavedBytes limits the tables that one file copies, because their writers wait meanwhile.
-	MaxSavedBytes = 32 << 20
+	// MaxCopiedBytes limits the tables that one file copies under their locks, because their writers wait meanwhile.
+	// Larger tables have other sources of saved rows (source.go), and return in stages (stages.go).
+	MaxCopiedBytes = 32 << 20
 
 	maxSQLBytes = 1 << 20 // approvers must be able to read the reverses of several files
 )
@@ -46,6 +47,8 @@ type Reverse struct {
 	Rules       []ChangedRule                         `json:",omitempty"`
 	DroppedKeys map[saved.TableName][]saved.UniqueKey `json:",omitempty"` // the rows of newer files must fit them
 
+	Retyped []RetypedColumn `json:",omitempty"`
+
 	ReplacesEnum bool // prepared statements that return the type then fail
 
 	FilledTables    []saved.TableName // the updates of their new columns are not saved
@@ -57,6 +60,8 @@ type Reverse struct {
 	SavedRows     int           // that the saved statements would have changed then
 	MayExceedRows bool          // it could not count the rows that a statement changes in a large table
 	SavingTime    time.Duration // an estimate of what the saving adds to the transaction
+	Space         Space         `json:",omitzero"`
+	CopiedBytes   int64         `json:",omitempty"` // see Limits
 
 	// LargeStatements change so many rows that the saver copies their tables. Only the review reads them.
 	LargeStatements []int `json:"-"`
@@ -82,6 +87,9 @@ type Addition struct {
 	Column      string
 	Key         []string // of a column's table; may be empty
 	IsUnwritten bool     // the file writes no row of that table
+
+	// LossSQL is for a column that stays, and gets its earlier type. It is true for a row t whose value would change.
+	LossSQL string `json:",omitempty"`
 
 	// These describe the values that the file has written. Without a checksum, they are not known.
 	Rows     int64
@@ -128,14 +136,19 @@ func (s Set) WithObstacle(step int, reason string) Set {
 func Prepare(
 	ctx context.Context, conn *pgx.Conn, reset []string, history toolhistory.TableName, file File,
 ) (*Reverse, error) {
-	r := &Reverse{}
+	retyped, err := listRetypedColumns(ctx, conn, reset, file)
+	if err != nil {
+		return nil, err
+	}
+
+	r := &Reverse{Retyped: retyped}
 	if !file.HasDownFile {
 		if err := r.planValues(file); err != nil {
 			return nil, err
 		}
 	}
 
-	r.ChangedKeys = listChangedKeys(file.Before, file.After)
+	r.ChangedKeys = ops.AppendNew(listChangedKeys(file.Before, file.After), r.listReplacedKeys(file)...)
 	r.AddedKeys = ops.Filter(listDifferences(file.Before, file.After), func(key string) bool {
 		return file.Before[key] == nil
 	})
@@ -177,6 +190,17 @@ func listChangedKeys(before, after Reading) []string {
 		parent := after[key].Parent
 		return parent == "" || parent == defaultPrivilegesKey || before[parent] != nil
 	})
+}
+
+// listReplacedKeys returns the columns that need a reverse although their definitions may be the same.
+func (r *Reverse) listReplacedKeys(file File) (keys []string) {
+	later := file.After.mapByID()
+	for _, o := range file.Before.list(func(o *object) bool { return o.Kind == kindColumn }) {
+		if _, isRetyped := r.findRetypedColumn(o); isRetyped || (later[o.ID] == nil && file.After[o.Key] != nil) {
+			keys = append(keys, o.Key)
+		}
+	}
+	return keys
 }
 
 // watchCreatedObject notes an object that the reverse creates or replaces.
@@ -243,20 +267,29 @@ func (r *Reverse) Mask(mask func(sql string) string) *Reverse {
 }
 
 func (r *Reverse) formatSQL(values, afterLast []string) string {
-	statements := slices.Concat(r.First, values, r.Last, afterLast)
-	createsFunction := func(key string) bool {
-		return strings.HasPrefix(key, "FUNCTION ") || strings.HasPrefix(key, "PROCEDURE ")
-	}
-	if slices.ContainsFunc(r.CreatedKeys, createsFunction) {
-		statements = slices.Insert(statements, 0, skipBodiesSQL)
-	}
+	return formatStatements(slices.Concat(r.listSettings(), r.First, values, r.Last, afterLast))
+}
+
+func formatStatements(statements []string) string {
+	return joinMapped(statements, "", func(sql string) string { return sql + ";\n" })
+}
+
+// listSettings returns the statements that begin a transaction of the reverse.
+func (r *Reverse) listSettings() (statements []string) {
 	addsToStorage := func(t SavedTable) bool {
 		return strings.HasPrefix(t.Name.FormatKey(), "storage.") && t.Inserted > 0
 	}
 	if slices.ContainsFunc(r.Tables, addsToStorage) {
-		statements = slices.Insert(statements, 0, allowStorageDeletionSQL)
+		statements = append(statements, allowStorageDeletionSQL)
 	}
-	return joinMapped(statements, "", func(sql string) string { return sql + ";\n" })
+
+	createsFunction := func(key string) bool {
+		return strings.HasPrefix(key, "FUNCTION ") || strings.HasPrefix(key, "PROCEDURE ")
+	}
+	if slices.ContainsFunc(r.CreatedKeys, createsFunction) {
+		statements = append(statements, skipBodiesSQL)
+	}
+	return statements
 }
 
 func joinMapped[T any](items []T, separator string, format func(T) string) string {

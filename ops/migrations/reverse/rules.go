@@ -51,12 +51,23 @@ func listChangedRules(file File) (rules []ChangedRule) {
 	return rules
 }
 
-// changesDefault is false if only the name of a type or a sequence in it has changed.
+// changesDefault is false if only its type, or the name of a sequence in it, has changed.
 func (f File) changesDefault(before, after *object) bool {
 	earlier := f.Before["DEFAULT OF "+before.Key]
 	later := f.After["DEFAULT OF "+after.Key]
 	isKept := earlier != nil && later != nil && earlier.ID == later.ID
-	return !isKept && !after.Facts.IsGenerated && before.Facts.DefaultSQL != after.Facts.DefaultSQL
+	if isKept || after.Facts.IsGenerated || before.Facts.DefaultSQL == after.Facts.DefaultSQL {
+		return false
+	}
+	return removeCast(before.Facts.DefaultSQL) != removeCast(after.Facts.DefaultSQL)
+}
+
+// removeCast returns a constant without its type, and any other expression as it is.
+func removeCast(sql string) string {
+	if value := sqltree.WithoutCast(sqltree.ParseExpression(sql)); value.GetAConst() != nil {
+		return sqltree.ExpressionSQL(value)
+	}
+	return sql
 }
 
 // buildHasDefaultSQL returns a condition: t may have got the column's default.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -38,6 +37,9 @@ type saver struct {
 	writesBefore map[uint32]tableWrites // by OID
 	savedWrites  map[uint32]int64       // the updates and deletions of rows that the saver had found
 	found        fix.FoundRows          // of the running statement
+
+	isUnlogged       bool   // the undo table
+	firstTransaction string // of the early copies
 }
 
 // tableWrites is a value of writesSQL.
@@ -58,16 +60,23 @@ func getName(t SavedTable) saved.TableName { return t.Name }
 
 func formatName(t SavedTable) string { return string(t.Name) }
 
-// ListCopiedTables returns the tables that the saving locks.
-func (r *Reverse) ListCopiedTables() []SavedTable { return ops.Filter(r.Tables, SavedTable.IsCopied) }
+// ListLockedTables returns the tables that the saving locks.
+func (r *Reverse) ListLockedTables() []SavedTable { return ops.Filter(r.Tables, SavedTable.isLocked) }
+
+func (r *Reverse) listCopiedTables() []SavedTable { return ops.Filter(r.Tables, SavedTable.IsCopied) }
 
 // FindCopyStatement returns the statement before which the saving locks and copies tables. If the file writes none of
 // them, that can wait until it drops something.
 func (r *Reverse) FindCopyStatement() int {
-	if slices.ContainsFunc(r.ListCopiedTables(), func(t SavedTable) bool { return t.IsWritten }) {
-		return 0
+	first := r.FirstDrop
+	for _, t := range r.ListLockedTables() {
+		if t.isCopiedEarly() { // a fill of a new column changes its parts too
+			first = min(first, t.FirstWrite)
+		} else if t.IsWritten {
+			return 0
+		}
 	}
-	return r.FirstDrop
+	return first
 }
 
 func (s *saver) findOID(t SavedTable) uint32 {
@@ -82,24 +91,18 @@ func (s *saver) findOID(t SavedTable) uint32 {
 // begin takes no lock that blocks the application.
 func (s *saver) begin(ctx context.Context, tx *pgx.Conn) error {
 	statements := []string{connect.TransactionSettingsSQL(textSettings)}
-	if len(s.Tables) > 0 {
-		if err := connect.ExecScript(ctx, tx, statements...); err != nil {
+	if len(s.Tables) > 0 && !s.HasLargeTables() {
+		if err := s.createUndoTable(ctx, tx); err != nil {
 			return err
 		}
-		if err := s.checkTables(ctx, connect.Reader{Conn: tx}); err != nil {
-			return err
-		}
-		isUnlogged, err := s.table.CreateForMigration(ctx, tx, ops.Map(s.Tables, getName))
-		if err != nil {
-			return err
-		}
-		s.HasUnloggedRows = isUnlogged // until finish knows whether there are any
-		s.UndoTable = s.table.String()
 	}
 
 	for i, t := range s.Tables {
-		if !t.IsCopied() {
+		if t.isSavedByStatement() {
 			statements = append(statements, s.buildEmptyCopySQL(t, i)...)
+		}
+		if t.hasOwnTriggers() {
+			statements = append(statements, s.buildWritesTableSQL(t, i))
 		}
 	}
 	const transactionSQL = "SELECT /* dbbot */ pg_current_xact_id()::xid AS transaction_id, " +
@@ -118,6 +121,22 @@ func (s *saver) begin(ctx context.Context, tx *pgx.Conn) error {
 	s.savedWrites = map[uint32]int64{}
 	s.writesBefore = nil
 	return json.Unmarshal([]byte(values["writes"]), &s.writesBefore)
+}
+
+func (s *saver) createUndoTable(ctx context.Context, tx *pgx.Conn) (err error) {
+	if err := connect.ExecScript(ctx, tx, connect.TransactionSettingsSQL(textSettings)); err != nil {
+		return err
+	}
+	if err := s.checkTables(ctx, connect.Reader{Conn: tx}); err != nil {
+		return err
+	}
+	if err := s.checkCopiedBytes(s.listCopiedTables()); err != nil {
+		return err
+	}
+
+	s.UndoTable = s.table.String()
+	s.isUnlogged, err = s.table.CreateForMigration(ctx, tx, ops.Map(s.Tables, getName))
+	return err
 }
 
 // checkTables reads the sizes of the tables. It returns an *ops.Error if the role cannot save them.
@@ -142,12 +161,12 @@ func (r *Reverse) checkTables(ctx context.Context, database connect.Reader) erro
 
 	for i, t := range r.Tables {
 		r.Tables[i].Bytes = sizes[i]
-		if t.MayGetRows && !t.IsCopied() && sizes[i] > maxSearchedBytes {
+		if t.MayGetRows && t.isSavedByStatement() && sizes[i] > maxSearchedBytes {
 			return newReason("It adds rows to %s, which has %v, and dbbot searches up to %v for new rows.",
 				t.Name.Describe(), ops.Bytes(sizes[i]), ops.Bytes(maxSearchedBytes))
 		}
 	}
-	return checkCopiedBytes(r.ListCopiedTables())
+	return nil
 }
 
 func sumBytes(tables []SavedTable) (bytes int64) {
@@ -157,20 +176,13 @@ func sumBytes(tables []SavedTable) (bytes int64) {
 	return bytes
 }
 
-func checkCopiedBytes(tables []SavedTable) error {
-	bytes := sumBytes(tables)
-	if bytes <= MaxSavedBytes {
-		return nil
+// checkCopiedBytes returns an *ops.Error if the tables are too large for a copy under their locks.
+func (r *Reverse) checkCopiedBytes(tables []SavedTable) error {
+	if bytes := sumBytes(tables); bytes > r.getMaxCopiedBytes() {
+		return newReason("Since its plan, %s has grown to %v, which is too much for a copy under its lock.",
+			DescribeTables(tables), ops.Bytes(bytes))
 	}
-
-	if !slices.ContainsFunc(tables, func(t SavedTable) bool { return t.IsWritten }) {
-		return newReason("What it drops needs a copy of %v of %s, and dbbot saves up to %v.",
-			ops.Bytes(bytes), DescribeTables(tables), ops.Bytes(MaxSavedBytes))
-	}
-	return newReason("It changes values in %v of %s, and dbbot saves up to %v. "+
-		"In a larger table, it saves only a plain UPDATE or DELETE of up to %s and %v.",
-		ops.Bytes(bytes), DescribeTables(tables), ops.Bytes(MaxSavedBytes), FormatRowLimit(),
-		ops.Bytes(saved.MaxUndoBytes))
+	return nil
 }
 
 // FormatRowLimit says how many rows of one statement dbbot saves.
@@ -188,12 +200,12 @@ func DescribeTables(tables []SavedTable) string {
 // transaction of the application. EXCLUSIVE also waits for SELECT FOR UPDATE, whose row locks could cause a deadlock.
 func (s *saver) copyTables(ctx context.Context, tx *pgx.Conn) error {
 	statements := []string{connect.TransactionSettingsSQL(textSettings)}
-	for _, t := range s.ListCopiedTables() {
+	for _, t := range s.ListLockedTables() {
 		if t.BlocksReads {
 			statements = append(statements, "LOCK TABLE ONLY "+string(t.Name)+" IN ACCESS EXCLUSIVE MODE")
 		}
 	}
-	for _, t := range s.ListCopiedTables() {
+	for _, t := range s.ListLockedTables() {
 		if !t.BlocksReads {
 			statements = append(statements,
 				"SET LOCAL lock_timeout = '"+addedLockTimeout+"'",
@@ -206,6 +218,9 @@ func (s *saver) copyTables(ctx context.Context, tx *pgx.Conn) error {
 			statements = append(statements, buildCopySQL(t, i))
 		}
 	}
+	if catchUps := s.listCatchUps(); len(catchUps) > 0 {
+		statements = slices.Concat(statements, listLargeSettings(), catchUps, []string{writesSQL})
+	}
 	for i, sequence := range s.Sequences {
 		const nextSQL = `SELECT /* dbbot */ last_value + is_called::int * seqincrement::numeric AS sequence_%d
 			FROM %s, pg_sequence WHERE seqrelid = %s::regclass`
@@ -216,7 +231,25 @@ func (s *saver) copyTables(ctx context.Context, tx *pgx.Conn) error {
 	for i := range s.Sequences {
 		s.Sequences[i].NextValue = values[fmt.Sprint("sequence_", i)]
 	}
-	return err
+	if err != nil || values["writes"] == "" {
+		return err
+	}
+	return s.checkNoEarlierWrites(values["writes"])
+}
+
+// checkNoEarlierWrites takes a value of writesSQL. An early copy cannot tell the file's writes from the application's.
+func (s *saver) checkNoEarlierWrites(text string) error {
+	var writes map[uint32]tableWrites
+	if err := json.Unmarshal([]byte(text), &writes); err != nil {
+		return err
+	}
+
+	for _, t := range ops.Filter(s.Tables, SavedTable.isCopiedEarly) {
+		if oid := s.findOID(t); writes[oid] != s.writesBefore[oid] {
+			return newReason("It wrote rows of %s before dbbot could save them.", t.Name.Describe())
+		}
+	}
+	return nil
 }
 
 // ListWatchedStatements returns the statements before which the saver has work, in their order.
@@ -230,7 +263,7 @@ func (r *Reverse) ListWatchedStatements() []int {
 }
 
 func (r *Reverse) copiesBefore(statement int) bool {
-	return len(r.ListCopiedTables())+len(r.Sequences) > 0 && statement == r.FindCopyStatement()
+	return len(r.ListLockedTables())+len(r.Sequences) > 0 && statement == r.FindCopyStatement()
 }
 
 func buildCopySQL(t SavedTable, index int) string {
@@ -239,10 +272,10 @@ func buildCopySQL(t SavedTable, index int) string {
 
 // buildRowsSQL selects the columns of a copy. A copy of some rows also has the typed key, to find them in the index.
 func (s SavedTable) buildRowsSQL() string {
-	columns := joinMapped(ops.Filter(s.Columns, s.copiesColumn), "", func(c saved.Column) string {
+	columns := joinMapped(s.listCopiedColumns(), "", func(c saved.Column) string {
 		return ", " + buildTextSQL(c.Name) + " AS " + c.Name
 	})
-	if !s.IsCopied() {
+	if s.isSavedByStatement() {
 		columns += joinMapped(s.ListKey(), "", func(c saved.Column) string {
 			return ", t." + c.Name + " AS " + s.buildKeyName(c)
 		})
@@ -251,11 +284,16 @@ func (s SavedTable) buildRowsSQL() string {
 }
 
 func (s SavedTable) copiesColumn(c saved.Column) bool {
-	if s.IsCopied() {
-		return s.IsWritten || c.IsKey || c.NameAfter == ""
+	switch {
+	case s.isSavedByStatement():
+		return !c.IsSkipped
+	case c.IsKey || c.NameAfter == "":
+		return true
 	}
-	return !c.IsSkipped
+	return s.IsWritten && !(s.HasLargeSource() && s.SkipsColumns && c.IsSkipped)
 }
+
+func (s SavedTable) listCopiedColumns() []saved.Column { return ops.Filter(s.Columns, s.copiesColumn) }
 
 func (s SavedTable) buildKeyName(c saved.Column) string {
 	return fmt.Sprint("dbbot_key_", slices.Index(s.Columns, c))
@@ -278,15 +316,12 @@ func (s *saver) buildEmptyCopySQL(t SavedTable, index int) []string {
 	if slices.Contains(s.FilledTables, t.Name) {
 		isOldSQL = "true"
 	}
-	settings := joinMapped(slices.Sorted(maps.Keys(textSettings)), " ", func(name string) string {
-		return "SET " + name + " FROM CURRENT"
-	})
 
 	name := buildCopyName(index)
 	return []string{
 		buildCopySQL(t, index) + " WITH NO DATA",
 		"CREATE UNIQUE INDEX ON " + name + " (" + joinMapped(t.ListKey(), ", ", t.buildKeyName) + ")",
-		fmt.Sprintf(functionSQL, name, settings, t.buildRowsSQL(), isOldSQL),
+		fmt.Sprintf(functionSQL, name, formatCurrentSettings(), t.buildRowsSQL(), isOldSQL),
 	}
 }
 
@@ -305,7 +340,7 @@ func (s *saver) saveStatement(ctx context.Context, tx *pgx.Conn, statement scrip
 		return newReason("The rows that it changes are larger than %v.", ops.Bytes(saved.MaxUndoBytes))
 	}
 	for i, t := range s.Tables {
-		if addresses := s.found.FormatAddresses(s.findOID(t)); addresses != "" && !t.IsCopied() {
+		if addresses := s.found.FormatAddresses(s.findOID(t)); addresses != "" && t.isSavedByStatement() {
 			batch.Queue("SELECT /* dbbot */ "+buildCopyName(i)+"($1::pg_catalog.tid[])", addresses).QueryRow(checkSize)
 		}
 	}

@@ -15,6 +15,19 @@ type SavedTable struct {
 	Method      savingMethod
 	MayGetRows  bool  // the saver then searches the table for them
 	Bytes       int64 // at the last check
+
+	Source     largeSource `json:",omitempty"` // replaces the copy under the lock
+	FirstWrite int         `json:",omitempty"` // no earlier statement writes the table
+	LargeFacts
+}
+
+// LargeFacts is what the sources for large tables need to know of the file.
+type LargeFacts struct {
+	IsRewritten  bool `json:",omitempty"`
+	SkipsColumns bool `json:",omitempty"` // the file neither adds nor removes rows, so IsSkipped holds for all of them
+
+	allowsOwnTriggers bool
+	expectedRows      int64 // that its large statements change, by PostgreSQL's estimate
 }
 
 type savingMethod int
@@ -36,8 +49,13 @@ func (r *Reverse) ListTableKeys() []string {
 	return ops.Map(r.Tables, func(t SavedTable) string { return t.Name.FormatKey() })
 }
 
-// IsCopied reports whether the saving locks the whole table.
-func (s SavedTable) IsCopied() bool { return s.Method == byCopy }
+// IsCopied reports whether the saver copies the whole table under its lock.
+func (s SavedTable) IsCopied() bool { return s.Method == byCopy && !s.HasLargeSource() }
+
+// isLocked reports whether the saving locks the whole table until the commit.
+func (s SavedTable) isLocked() bool { return s.IsCopied() || s.isCopiedEarly() }
+
+func (s SavedTable) isSavedByStatement() bool { return s.Method == byStatement }
 
 func (s *SavedTable) markReturningRules(createdKeys []string) {
 	s.ForeignKeys = slices.Clone(s.ForeignKeys)
@@ -65,6 +83,7 @@ func (r *Reverse) addTable(file fileWrites, table *object, isWritten bool, metho
 	key := chooseKey(file.Before, table, nil)
 	if after := later[table.ID]; after != nil {
 		t.NameAfter = after.nameTable()
+		t.IsRewritten = after.Facts.FileNode != table.Facts.FileNode
 		key = chooseKey(file.Before, table, later)
 	}
 	t.HasPrimaryKey = key.isPrimary
@@ -87,6 +106,9 @@ func (r *Reverse) addTable(file fileWrites, table *object, isWritten bool, metho
 		if after := later[c.ID]; after != nil {
 			column.NameAfter = after.Name
 		}
+		if retyped, isRetyped := r.findRetypedColumn(c); isRetyped {
+			t.noteRetypedColumn(&column, retyped, later[c.ID])
+		}
 		column.IsUnassigned = !file.mayAssign(column)
 		t.Columns = append(t.Columns, column)
 	}
@@ -102,12 +124,26 @@ func (r *Reverse) addTable(file fileWrites, table *object, isWritten bool, metho
 	}
 	file.skipUnassignedColumns(&t)
 	t.Assignments = file.listAssignments(t)
-	t.Converted = file.listConversions(t)
+	t.Converted = append(t.Converted, file.listConversions(t)...)
+	t.FirstWrite = file.findFirstWrite(t)
+	t.allowsOwnTriggers = file.allowsOwnTriggers(t, table)
 	t.MayGetRows = method == byStatement && slices.ContainsFunc(file.all, func(e effects.Effect) bool {
 		return e.Is(effects.Insert) && isOfTable(e, t.Name, t.NameAfter)
 	})
 	r.Tables = append(r.Tables, t)
 	return nil
+}
+
+// noteRetypedColumn takes a USING that computes the values for a conversion.
+func (s *SavedTable) noteRetypedColumn(column *saved.Column, retyped RetypedColumn, after *object) {
+	column.TypeAfter = after.Facts.Type
+	column.Cast = retyped.Cast
+	if retyped.returnsAsText {
+		column.Type = "text"
+	}
+	if !retyped.keepsValues && retyped.Labels == "" {
+		s.Converted = append(s.Converted, saved.Conversion{Column: column.Name})
+	}
 }
 
 func listColumns(reading Reading, table uint32) []*object {

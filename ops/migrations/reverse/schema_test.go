@@ -23,9 +23,7 @@ func TestUndoReturnsSchemaAndValues(t *testing.T) {
 			sql = file
 		}
 
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			s := newShop(t, before)
+		runWithBothSizes(t, name, before, func(t *testing.T, s *shop) {
 			s.migrate(sql)
 			if since := s.undo(nil); describeSince(since) != "" {
 				t.Errorf("without later writes, dbbot counted %s", describeSince(since))
@@ -36,6 +34,22 @@ func TestUndoReturnsSchemaAndValues(t *testing.T) {
 			s.expectTwin()
 		})
 	}
+}
+
+// runWithBothSizes runs a test with small tables, and with the sources and stages of large ones.
+func runWithBothSizes(t *testing.T, name, setupSQL string, test func(*testing.T, *shop)) {
+	t.Run(name, func(t *testing.T) {
+		t.Parallel()
+		test(t, newShop(t, setupSQL))
+	})
+	t.Run(name+" in large tables", func(t *testing.T) {
+		t.Parallel()
+		s := newShop(t, setupSQL)
+		s.treatAllTablesAsLarge()
+		s.rehearsesUndo = true
+		test(t, s)
+		s.expectNoTemporaryObjects()
+	})
 }
 
 func TestFilesOfOneRunAreUndoneNewestFirst(t *testing.T) {
@@ -54,9 +68,7 @@ func TestFileWithoutAProvedReverseHasNone(t *testing.T) {
 	t.Parallel()
 	testkit.SkipIfShort(t)
 	for _, c := range []struct{ before, sql, reason string }{
-		{sql: "ALTER TABLE orders ALTER weight TYPE int", reason: "sets the type of a column"},
-		{sql: "ALTER TABLE orders ALTER weight TYPE float8 USING weight * 2", reason: "sets the type of a column"},
-		{sql: "ALTER TABLE orders DROP weight, ADD weight float8", reason: "replaces column orders.weight"},
+		{sql: "ALTER TABLE orders ALTER placed_at TYPE float8 USING 1.5", reason: "did not let dbbot save"},
 		{sql: "DROP TABLE events; CREATE TABLE events (name text)", reason: "replaces table events"},
 		{sql: "UPDATE events SET name = 'b'", reason: "events, which has no key"},
 		{sql: "ALTER TABLE orders DROP id CASCADE", reason: "orders, which has no key"},
@@ -67,17 +79,6 @@ func TestFileWithoutAProvedReverseHasNone(t *testing.T) {
 		{sql: "ALTER TABLE orders ALTER details SET STORAGE PLAIN", reason: "storage of column orders.details"},
 		{before: "CREATE EXTENSION citext", sql: "DROP EXTENSION citext", reason: "drops extension citext"},
 		{before: "ALTER TABLE notes FORCE ROW LEVEL SECURITY", sql: "DROP TABLE notes", reason: "hides rows of notes"},
-		{
-			before: "CREATE TABLE large AS SELECT n, repeat('x', 1000) AS body FROM generate_series(1, 36000) n",
-			sql:    "DROP TABLE large",
-			reason: "dbbot saves up to 32 MB",
-		},
-		{
-			before: "CREATE TABLE large AS SELECT n, repeat('x', 1000) AS body FROM generate_series(1, 36000) n;" +
-				"ALTER TABLE large ADD PRIMARY KEY (n), ADD note text",
-			sql:    "ALTER TABLE large DROP note",
-			reason: "What it drops needs a copy",
-		},
 	} {
 		t.Run(c.reason, func(t *testing.T) {
 			t.Parallel()

@@ -49,6 +49,9 @@ type shop struct {
 	service      runner.Service
 	requests     int
 
+	room           dbserver.LiveSpace
+	maxCopiedBytes int64
+
 	recorders []*reverse.Recorder
 	upSteps   []planner.Step
 
@@ -100,9 +103,16 @@ func (s *shop) startService(databaseURL string) {
 		URL:               database.URL,
 		Tool:              s.folder.Tool,
 		CopiesSmallTables: true,
-		Room:              dbserver.LiveSpace{},
+		Room:              s.room,
+		MaxCopiedBytes:    s.maxCopiedBytes,
 	}
 	s.service = runner.New(map[string]runner.Database{"shop": database}, rehearser, nil)
+}
+
+// treatAllTablesAsLarge gives each table the sources and the stages of a large one.
+func (s *shop) treatAllTablesAsLarge() {
+	s.maxCopiedBytes = 1
+	s.startService(s.url)
 }
 
 func (s *shop) nameRoles(sql string) string { return strings.ReplaceAll(sql, "visitor", s.visitor) }
@@ -230,6 +240,7 @@ func (s *shop) undo(values map[string]string) reverse.LaterWrites {
 	since, err := s.readSince()
 	testkit.FailOnError(s.t, err)
 	choices := reverse.Choices{Values: values, AppliesDeletions: since.Rows.MayLackParents()}
+	choices.LargeTables = since.LargeTables
 
 	var reversed []planner.Migration
 	for i, recorded := range s.listReversesNewestFirst() {
@@ -251,7 +262,7 @@ func (s *shop) undo(values map[string]string) reverse.LaterWrites {
 			s.t.Errorf("the rehearsal of the undo failed: %+v", trace.Failure)
 		}
 	}
-	testkit.FailOnError(s.t, s.runSteps(s.observeUndo(apply.ParseSteps(steps), since)))
+	testkit.FailOnError(s.t, s.runSteps(s.observeUndo(apply.ParseSteps(steps), since, choices)))
 
 	var object string
 	read := reverse.FindRemainingDifference(s.recorders[0].History(), s.listReversesNewestFirst())
@@ -262,7 +273,9 @@ func (s *shop) undo(values map[string]string) reverse.LaterWrites {
 	return since
 }
 
-func (s *shop) observeUndo(steps []apply.PreparedStep, since reverse.LaterWrites) []apply.PreparedStep {
+func (s *shop) observeUndo(
+	steps []apply.PreparedStep, since reverse.LaterWrites, choices reverse.Choices,
+) []apply.PreparedStep {
 	s.t.Helper()
 	s.undoRun = reverse.UndoRun{
 		Request:        int64(s.requests + 1),
@@ -278,7 +291,8 @@ func (s *shop) observeUndo(steps []apply.PreparedStep, since reverse.LaterWrites
 		s.takeBackup()
 	}
 	for i := range steps {
-		s.undoObservers[i].WatchScript(steps[i].Script)
+		choices.Older = s.undoRun.Reverses[i+1:]
+		steps[i].Script = s.undoObservers[i].SplitScript(choices)
 		steps[i].Observer = s.undoObservers[i]
 	}
 	return steps
@@ -331,6 +345,24 @@ func (s *shop) describe(databaseURL string) (lines []string) {
 	lines = append(lines, strings.Split(clustertest.QueryText(s.t, databaseURL, rowsSQL), "\n")...)
 	slices.Sort(lines)
 	return lines
+}
+
+// listTemporaryObjects omits the undo tables.
+func (s *shop) listTemporaryObjects() string {
+	s.t.Helper()
+	return clustertest.QueryText(s.t, s.url, `SELECT coalesce(string_agg(kind, ' ' ORDER BY kind), '') FROM (
+		SELECT 'trigger', tgname FROM pg_trigger UNION ALL SELECT 'function', proname FROM pg_proc
+		UNION ALL SELECT 'constraint', conname FROM pg_constraint UNION ALL SELECT 'type', typname FROM pg_type
+		UNION ALL SELECT 'index', relname FROM pg_class WHERE relkind = 'i'
+		UNION ALL SELECT 'column', attname FROM pg_attribute JOIN pg_class c ON c.oid = attrelid WHERE relkind = 'r'
+	) found (kind, name) WHERE name LIKE 'dbbot\_undo\_%' OR name LIKE 'dbbot\_replaced%'`)
+}
+
+func (s *shop) expectNoTemporaryObjects() {
+	s.t.Helper()
+	if found := s.listTemporaryObjects(); found != "" {
+		s.t.Errorf("temporary objects are left: %s", found)
+	}
 }
 
 func (s *shop) expectTwin() {

@@ -24,6 +24,8 @@ type LaterWrites struct {
 	// SearchTimes says how long the undo will search tables for late writes, while it blocks them.
 	SearchTimes map[saved.TableName]time.Duration
 
+	LargeTables map[saved.TableName]bool // see Choices
+
 	slowAdditions []string    // their search took too long
 	underRules    []ruleCount // by the index in Rules
 }
@@ -49,6 +51,11 @@ func ReadLaterWrites(
 ) func(context.Context, *pgx.Conn) (LaterWrites, error) {
 	return func(ctx context.Context, tx *pgx.Conn) (all LaterWrites, _ error) {
 		if err := checkUnchanged(ctx, tx, history, reverses); err != nil {
+			return all, err
+		}
+
+		var err error
+		if all.LargeTables, err = readLargeTables(ctx, tx, reverses); err != nil {
 			return all, err
 		}
 

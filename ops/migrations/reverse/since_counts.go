@@ -17,6 +17,8 @@ import (
 type counter struct {
 	saved.Counter
 	reverses []*Reverse // newest first
+
+	ownTransactions []string // of the batches that have only filled temporary columns
 }
 
 func newCounter(tx *pgx.Conn, reverses []*Reverse) *counter {
@@ -24,9 +26,16 @@ func newCounter(tx *pgx.Conn, reverses []*Reverse) *counter {
 	return &counter{Counter: saved.Counter{Tx: tx, SettingsSQL: settings}, reverses: reverses}
 }
 
+// addSettings lets statements precede each query, until the caller calls remove.
+func (c *counter) addSettings(statements ...string) (remove func()) {
+	earlier := c.SettingsSQL
+	c.SettingsSQL = slices.Concat(earlier, statements)
+	return func() { c.SettingsSQL = earlier }
+}
+
 // buildIsLaterSQL returns a condition: none of the files has written the row.
 func (c *counter) buildIsLaterSQL(alias string) string {
-	return listTransactions(c.reverses).BuildIsOtherSQL(alias)
+	return append(listTransactions(c.reverses), c.ownTransactions...).BuildIsOtherSQL(alias)
 }
 
 // countLaterWrites returns those of each reverse.
@@ -40,14 +49,28 @@ func countLaterWrites(ctx context.Context, tx *pgx.Conn, reverses []*Reverse) ([
 			c.countAddition(ctx, since, r, a)
 		}
 
-		rows := c.describeRows(i)
-		since.Rows = rows.Forecast(ctx, &c.Counter)
-		since.Rows.Named = append(since.Rows.Named, rows.ForecastLaterRows(ctx, &c.Counter)...)
+		c.countSavedRows(ctx, since, r, c.describeRows(i))
 		c.countRemovedRows(since)
 		c.countRules(ctx, since, r)
-		c.countNewRows(ctx, since, r, rows)
 	}
 	return all, c.Err
+}
+
+// largeCountTimeoutSQL is for the counts that read all saved rows of large tables. None of them runs under a lock.
+const largeCountTimeoutSQL = "SET LOCAL statement_timeout = '30s'"
+
+func (c *counter) countSavedRows(ctx context.Context, since *LaterWrites, r *Reverse, rows saved.Rows) {
+	laterRows := rows.ForecastLaterRows(ctx, &c.Counter)
+	if r.HasLargeTables() {
+		defer c.addSettings(largeCountTimeoutSQL, "SET LOCAL work_mem = '64MB'")()
+	}
+
+	since.Rows = rows.Forecast(ctx, &c.Counter)
+	since.Rows.Named = append(since.Rows.Named, laterRows...)
+	for _, column := range r.Retyped {
+		since.Rows.Named = saved.AppendCount(since.Rows.Named, c.countUnfitRows(ctx, r, rows, column))
+	}
+	c.countNewRows(ctx, since, r, rows)
 }
 
 // describeRows returns the saved rows of a reverse, among those of the others.
@@ -111,6 +134,9 @@ func (c *counter) countNewRows(ctx context.Context, since *LaterWrites, r *Rever
 
 		isNewSQL := fmt.Sprintf("t.tableoid = %s::regclass AND %s AND NOT %s",
 			t.NameAfter.FormatLiteral(), c.buildIsLaterSQL("t"), rows.BuildIsSavedRowSQL(t.Table))
+		if t.HasLargeSource() { // this spares the join most rows
+			isNewSQL += " AND " + r.Snapshot.Widen().BuildIsLaterSQL("t")
+		}
 		found := c.NameLiveRows(ctx, saved.Count{Table: t.Name}, t.NameAfter, isNewSQL)
 		if found.Rows == 0 && !found.IsUnknown {
 			continue

@@ -152,7 +152,7 @@ func TestUpdateBesideSteadyInsertsKeepsItsUndo(t *testing.T) {
 
 	inserts := 0
 	s.afterSaving = func() {
-		if len(s.recorders[0].ListCopiedTables()) == 0 { // otherwise the insert would wait for the file
+		if len(s.recorders[0].ListLockedTables()) == 0 { // otherwise the insert would wait for the file
 			inserts++
 			s.write("INSERT INTO orders (customer_id, total) VALUES (1, 1)")
 		}

@@ -29,7 +29,11 @@ type UndoObserver struct {
 	table     saved.UndoTable
 	savedUpTo saved.Snapshot // people have accepted the loss of earlier values, or a backup has them
 
-	watched []int // the statement after the locks of the saved rows, if their conversions must be counted
+	staged          *stagedReverse
+	ownTransactions []string // see counter
+
+	firstLocking int // the statement after the opening of the transaction, before which the observer takes its locks
+	afterLocks   int // the statement after the locks of the saved rows if their conversions must be counted, or else 0
 
 	named, converted []saved.Count // in the last attempt
 }
@@ -75,6 +79,19 @@ func (u UndoRun) PrepareObservers(ctx context.Context, tx *pgx.Conn) (observers 
 func (u *UndoObserver) BeginSaving(ctx context.Context, tx *pgx.Conn, resetSQL string) error {
 	u.named = nil
 	u.converted = u.forecast.Rows.ListNamed(saved.UnderConversion)
+	if u.firstLocking > 0 {
+		return nil
+	}
+	return u.searchUnderLocks(ctx, tx, resetSQL)
+}
+
+func (u *UndoObserver) newCounter(tx *pgx.Conn) *counter {
+	c := newCounter(tx, u.all)
+	c.ownTransactions = u.ownTransactions
+	return c
+}
+
+func (u *UndoObserver) searchUnderLocks(ctx context.Context, tx *pgx.Conn, resetSQL string) error {
 	additions, rules := u.chooseSearches()
 	if len(additions)+len(rules) == 0 {
 		return nil
@@ -89,7 +106,7 @@ func (u *UndoObserver) BeginSaving(ctx context.Context, tx *pgx.Conn, resetSQL s
 		return err
 	}
 
-	c := newCounter(tx, u.all)
+	c := u.newCounter(tx)
 	for _, rule := range rules {
 		u.named = saved.AppendCount(u.named, c.countRowsUnder(ctx, u.reverse, rule))
 	}
@@ -162,20 +179,30 @@ func (u *UndoObserver) saveLateRows(ctx context.Context, c *counter, additions [
 	return u.table.SaveLateRows(ctx, c.Tx, late)
 }
 
-// WatchScript takes the reverse as it runs. It prepares to count the rows of converted columns again under the locks,
-// unless that is slow, or the request itself has written rows of the table by then.
-func (u *UndoObserver) WatchScript(file script.Script) {
+// SplitScript takes the choices of the reverse's file. It returns the transaction that follows the observer's stages.
+func (u *UndoObserver) SplitScript(choices Choices) script.Script {
+	u.staged = u.reverse.planStages(choices)
+	u.firstLocking = len(u.staged.opening)
+	transaction := script.Parse([]byte(u.staged.formatTransaction()))
+	u.watchConversions(transaction)
+	return transaction
+}
+
+// watchConversions prepares to count the rows of converted columns again under the locks, unless that is slow, or the
+// request itself has written rows of the table by then.
+func (u *UndoObserver) watchConversions(file script.Script) {
 	converted := ops.Filter(u.reverse.Tables, func(t SavedTable) bool { return len(t.Converted) > 0 })
-	locks := u.reverse.describeRows(Choices{}).ListLocks()
+	locks := u.staged.rows.ListLocks()
 	isSlow := slices.ContainsFunc(u.forecast.Rows.ListNamed(saved.UnderConversion), isUnknown)
 	isRewritten := slices.ContainsFunc(converted, func(t SavedTable) bool { return u.isRewritten(t.NameAfter) })
-	if len(converted) == 0 || len(locks) == 0 || isSlow || isRewritten || u.reverse.ReplacesEnum {
+	castsColumns := u.reverse.ReplacesEnum || len(u.reverse.Retyped) > 0
+	if len(converted) == 0 || len(locks) == 0 || isSlow || isRewritten || castsColumns {
 		return
 	}
 
 	for i, statement := range file.Statements {
 		if strings.Contains(statement.Text, locks[len(locks)-1]) {
-			u.watched = []int{i + 1}
+			u.afterLocks = i + 1
 		}
 	}
 }
@@ -186,15 +213,23 @@ func (u *UndoObserver) isRewritten(table saved.TableName) bool {
 	return slices.ContainsFunc(u.newer, func(r *Reverse) bool { return r.writesTable(table) })
 }
 
-// ListWatchedStatements returns the statement before which BeforeStatement runs, or none.
-func (u *UndoObserver) ListWatchedStatements() []int { return u.watched }
+// ListWatchedStatements returns the statements before which BeforeStatement runs.
+func (u *UndoObserver) ListWatchedStatements() []int {
+	return ops.Filter([]int{u.firstLocking, u.afterLocks}, func(statement int) bool { return statement > 0 })
+}
 
-// BeforeStatement counts the rows of the converted columns.
-func (u *UndoObserver) BeforeStatement(ctx context.Context, tx *pgx.Conn, _ string, _ int, _ script.Statement) error {
-	c := newCounter(tx, u.all)
+// BeforeStatement takes the locks after an opening, or counts the rows of the converted columns.
+func (u *UndoObserver) BeforeStatement(
+	ctx context.Context, tx *pgx.Conn, resetSQL string, index int, _ script.Statement,
+) error {
+	if index == u.firstLocking {
+		return u.searchUnderLocks(ctx, tx, resetSQL)
+	}
+
+	c := u.newCounter(tx)
 	c.SettingsSQL = append(c.SettingsSQL, relation.ByLookups.ListSettings("DEFAULT")...)
 	rows := u.reverse.describeRows(Choices{})
-	rows.Transactions = listTransactions(u.all)
+	rows.Transactions = append(listTransactions(u.all), u.ownTransactions...)
 	u.converted = rows.CountLaterRows(ctx, &c.Counter)
 	return c.Err
 }
@@ -242,6 +277,8 @@ func (c *counter) countRowsWithoutValue(ctx context.Context, r *Reverse) (counts
 func (u *UndoObserver) BeforeFile(context.Context, *pgx.Conn, toolhistory.TableName) error {
 	return nil
 }
+
+func (u *UndoObserver) BeforeAttempt(context.Context, *pgx.Conn) error { return nil }
 
 func (u *UndoObserver) AfterFile(context.Context, *pgx.Conn) {}
 

@@ -20,6 +20,9 @@ type Choices struct {
 	Values           map[string]string
 	AppliesDeletions bool
 
+	// LargeTables get their indexes and constraints in stages. Those with true may also get temporary columns.
+	LargeTables map[saved.TableName]bool
+
 	Older []*Reverse // that the same request undoes afterwards
 }
 
@@ -29,6 +32,7 @@ func (r *Reverse) describeRows(choices Choices) saved.Rows {
 		for _, older := range choices.Older {
 			t.UniqueKeys = slices.Concat(t.UniqueKeys, older.DroppedKeys[t.Name])
 		}
+		t.IsLarge = t.HasLargeSource()
 		return t.Table
 	})
 
@@ -48,7 +52,10 @@ func listTransactions(reverses []*Reverse) saved.Transactions {
 }
 
 // FormatSQL returns the whole reverse of a file that has run.
-func (r *Reverse) FormatSQL(choices Choices) string {
+func (r *Reverse) FormatSQL(choices Choices) string { return r.planStages(choices).format() }
+
+// formatWithRows returns a reverse as one transaction.
+func (r *Reverse) formatWithRows(rows saved.Rows) string {
 	var values, identities []string
 	if r.HasUnloggedRows { // a crash may follow the last check before the run
 		const checkSQL = "BEGIN IF NOT EXISTS (TABLE %s) THEN RAISE '%s'; END IF; END"
@@ -63,7 +70,7 @@ func (r *Reverse) FormatSQL(choices Choices) string {
 		}
 	}
 
-	returns := r.describeRows(choices).ListReturnStatements()
+	returns := rows.ListReturnStatements()
 	if r.StartedAt == "" && len(returns) > 0 { // see CreateForMigration
 		values = append(values, "ALTER TABLE "+r.UndoTable+" REPLICA IDENTITY FULL")
 	}
@@ -71,7 +78,7 @@ func (r *Reverse) FormatSQL(choices Choices) string {
 
 	r = r.clone()
 	r.Last = ops.Map(r.Last, r.tolerateMissingValues)
-	if choices.AppliesDeletions {
+	if rows.AppliesDeletions {
 		r.Last = ops.Map(r.Last, tolerateOrphans)
 	}
 	return r.formatSQL(values, identities)

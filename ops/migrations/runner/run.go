@@ -68,6 +68,10 @@ func (s Service) RunSteps(ctx context.Context, run Run) (apply.Report, error) {
 	}
 
 	report, err = c.Run(ctx, steps, run.Progress)
+	if report.HasTemporaryObjects {
+		c.Close() // its locks protect them
+		s.tryDropLeftovers(ctx, run.Database)
+	}
 	if slices.ContainsFunc(steps, func(s apply.PreparedStep) bool { return s.RunInstead == nil }) {
 		s.renewReaders(ctx, run.Database)
 	}
@@ -83,6 +87,15 @@ func (s Service) renewReaders(ctx context.Context, database string) {
 
 	// The steps have run, so this must not fail the request. A background task repeats it, and reports its errors.
 	_, _ = s.RenewUndoReaders(ctx, database)
+}
+
+// tryDropLeftovers also follows a run that was cancelled.
+func (s Service) tryDropLeftovers(ctx context.Context, database string) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), renewalTimeout)
+	defer cancel()
+
+	// This must not change the request's result. A background task repeats it, and reports its errors.
+	_ = s.DropLeftovers(ctx, database)
 }
 
 func predictLocks(steps []apply.PreparedStep) []apply.PreparedStep {

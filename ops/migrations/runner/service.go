@@ -163,7 +163,7 @@ func (s Service) DropExpiredUndoTables(ctx context.Context, database string, now
 		return err
 	}
 	defer connect.Close(conn)
-	return saved.DropExpiredUndoTables(ctx, conn, now)
+	return errors.Join(saved.DropExpiredUndoTables(ctx, conn, now), saved.DropLeftovers(ctx, conn))
 }
 
 // RenewUndoReaders follows revoked privileges. It returns how many tables it has changed.
@@ -176,6 +176,16 @@ func (s Service) RenewUndoReaders(ctx context.Context, database string) (int, er
 	return saved.RenewUndoReaders(ctx, conn)
 }
 
+// DropLeftovers removes what the saving and the return of large tables have left on the application's tables.
+func (s Service) DropLeftovers(ctx context.Context, database string) error {
+	conn, err := s.connectForUndoTables(ctx, database)
+	if err != nil {
+		return err
+	}
+	defer connect.Close(conn)
+	return saved.DropLeftovers(ctx, conn)
+}
+
 func (s Service) connectForUndoTables(ctx context.Context, database string) (*pgx.Conn, error) {
 	o := s.ConnectionOptions(database, approval.Request{})
 	options := connect.Options{URL: o.URL, DisplayName: database, URLSetting: o.Setting, Application: "dbbot"}
@@ -184,6 +194,7 @@ func (s Service) connectForUndoTables(ctx context.Context, database string) (*pg
 
 // InspectOrphanedRun ends the sessions of a run whose process has died, and finds out how far the run got.
 func (s Service) InspectOrphanedRun(ctx context.Context, database string, r approval.Request, steps int) (apply.OrphanedRun, error) {
+	defer s.tryDropLeftovers(ctx, database)
 	return apply.EndAndInspectOrphanedRun(ctx, s.ConnectionOptions(database, r), steps)
 }
 

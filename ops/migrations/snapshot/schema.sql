@@ -25,6 +25,7 @@ WITH members AS MATERIALIZED (
   SELECT a.attrelid, attnum, attname, atttypid, atttypmod, attnotnull, attidentity, attgenerated, attcollation, attstorage, attstattarget,
     r.name AS parent, r.is_tracked AND relkind NOT IN ('v', 'm') AS is_tracked
   FROM pg_attribute a JOIN relations r ON r.oid = a.attrelid WHERE attnum > 0 AND NOT attisdropped AND relkind <> 'S'
+    AND NOT starts_with(attname, '{temporary prefix}')
 ), objects (kind, name, parent, is_tracked, properties, definition, tuning) AS (
   SELECT CASE relkind WHEN 'm' THEN 'materialized view' WHEN 'f' THEN 'foreign table' WHEN 'c' THEN 'type' ELSE 'table' END,
     name, '', is_tracked,
@@ -58,7 +59,8 @@ WITH members AS MATERIALIZED (
     json_build_object('validated', convalidated), pg_get_constraintdef(c.oid), ''
   FROM pg_constraint c JOIN schemas s ON s.oid = connamespace LEFT JOIN relations r ON r.oid = conrelid,
     LATERAL (SELECT coalesce(r.name, contypid::regtype::text) AS parent) p
-  WHERE r.oid IS NOT NULL OR conrelid = 0 AND contypid NOT IN (SELECT objid FROM members WHERE classid = 'pg_type'::regclass)
+  WHERE r.oid IS NOT NULL AND NOT starts_with(conname, '{temporary prefix}')
+    OR conrelid = 0 AND contypid NOT IN (SELECT objid FROM members WHERE classid = 'pg_type'::regclass)
 
   -- REINDEX CONCURRENTLY makes invalid indexes for a while, and backups omit them.
   UNION ALL SELECT 'index', indexrelid::regclass::text, name,
@@ -66,6 +68,7 @@ WITH members AS MATERIALIZED (
     json_build_object('unique', indisunique), regexp_replace(pg_get_indexdef(indexrelid), ' WITH \([^)]*\)', ''),
     concat_ws(' ', indisvalid, indisclustered, (SELECT reloptions FROM pg_class WHERE oid = indexrelid))
   FROM pg_index JOIN relations r ON r.oid = indrelid
+  WHERE indexrelid NOT IN (SELECT oid FROM pg_class WHERE starts_with(relname, '{temporary prefix}'))
 
   UNION ALL SELECT CASE prokind WHEN 'p' THEN 'procedure' WHEN 'a' THEN 'aggregate' ELSE 'function' END,
     p.oid::regprocedure::text, '', is_tracked AND p.oid IN ({functions}), json_build_object('security definer', prosecdef),
@@ -79,6 +82,7 @@ WITH members AS MATERIALIZED (
     json_build_object('state', CASE tgenabled WHEN 'D' THEN 'disabled' WHEN 'R' THEN 'replica' WHEN 'A' THEN 'always' ELSE 'enabled' END),
     pg_get_triggerdef(t.oid), ''
   FROM pg_trigger t LEFT JOIN relations r ON r.oid = tgrelid WHERE NOT tgisinternal
+    AND NOT starts_with(tgname, '{temporary prefix}')
 
   UNION ALL SELECT 'policy', polrelid::regclass || '.' || quote_ident(polname), polrelid::regclass::text, is_tracked OR is_providers,
     json_build_object('permissive', polpermissive,

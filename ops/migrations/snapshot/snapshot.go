@@ -40,6 +40,7 @@ var ownershipReplacer = strings.NewReplacer(
 	"{provider roles}", ownership.ProviderRolesSQL, "{service functions}", ownership.ServiceFunctionsSQL,
 	"{untracked schemas}", ops.QuoteLiteral(ownership.LogSchema)+", "+toolhistory.Prisma8SchemaNamesSQL,
 	"{history schemas}", ownership.HistorySchemaNamesSQL,
+	"{temporary prefix}", ownership.TemporaryPrefix,
 	"{older record}", ops.QuoteLiteral(ownership.FallbackTable),
 )
 

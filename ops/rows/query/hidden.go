@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/pg/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/text/secrets"
 )
 
@@ -48,8 +49,9 @@ func (d Database) markHiddenColumns(table Table) {
 		isSecret := slices.Contains(secretNames, c.Name)
 		mayIndexHiddenText := c.IsSearchColumn && c.Sources == nil && hasHiddenText
 		isGuessed := (isSecret || mayIndexHiddenText) && !table.isListedIn(d.Show, c.Name)
+		isTemporary := strings.HasPrefix(c.Name, ownership.TemporaryPrefix) // its later name may be hidden
 
-		table.Columns[i].IsHidden = isListed || isGuessed
+		table.Columns[i].IsHidden = isListed || isGuessed || isTemporary
 		table.Columns[i].hasOrdinaryName = isSecret && !isListed && !secrets.IsNameOfSecretColumn(table.Name, c.Name)
 	}
 

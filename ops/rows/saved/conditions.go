@@ -55,6 +55,11 @@ func (t Table) nameLiveColumn(c Column) string {
 
 // buildHasValueSQL compares texts, because some types have no equality. Both sides use the session's formats.
 func (t Table) buildHasValueSQL(c Column, field string) string {
+	if t.hasNamesAfter && c.TypeAfter != "" { // the earlier type may not exist
+		const castSQL = `%s::text COLLATE "C" IS NOT DISTINCT FROM k.%s ->> %s`
+		return fmt.Sprintf(castSQL, c.Cast.Apply("t."+c.NameAfter), field, c.BuildFieldSQL())
+	}
+
 	const sameSQL = `t.%s::text COLLATE "C" IS NOT DISTINCT FROM %s::text`
 	return fmt.Sprintf(sameSQL, t.nameLiveColumn(c), c.buildValueSQL(field))
 }
@@ -91,6 +96,10 @@ func (t Table) BuildHasKeySQL(alias string) string {
 		return "ROW(" + present + ")::text = ROW(" + joinMapped(t.Columns, ", ", buildOldValueSQL) + ")::text"
 	}
 	return joinMapped(t.ListKey(), " AND ", func(c Column) string {
+		if t.hasNamesAfter && c.TypeAfter != "" {
+			c.Type = c.TypeAfter
+			c.OperatorSchema = ""
+		}
 		return c.BuildEqualitySQL(alias+"."+t.nameLiveColumn(c), c.buildValueSQL("key"))
 	})
 }
@@ -116,11 +125,15 @@ func (t Table) buildLookupSQL(conditionSQL string) string {
 
 // suitsLookups is false if all rows are saved, or if the key has no index while they return.
 func (t Table) suitsLookups() bool {
+	savesAllRows := len(t.ListDroppedColumns()) > 0 && (t.IsDropped() || !t.IsPrefilled)
+	return !savesAllRows && !t.lacksKeyIndex()
+}
+
+func (t Table) lacksKeyIndex() bool {
 	key := ops.Map(t.ListKey(), getName)
-	lacksIndex := slices.ContainsFunc(t.UniqueKeys, func(unique UniqueKey) bool {
+	return slices.ContainsFunc(t.UniqueKeys, func(unique UniqueKey) bool {
 		return unique.ReturnsLast && relation.ContainsAll(unique.Columns, key)
 	})
-	return len(t.ListDroppedColumns()) == 0 && !lacksIndex
 }
 
 // buildMayExistSQL reads a nearly empty table once. PostgreSQL finds all its indexes equally good, and the wrong one

@@ -2,6 +2,7 @@ package saved
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/jackc/pgerrcode"
@@ -47,7 +48,7 @@ func (r Rows) Forecast(ctx context.Context, c *Counter) (forecast Outcome) {
 
 	forecast.countReturned(r.Tables)
 	for i := range forecast.Returned {
-		forecast.Returned[i].IsUpperLimit = !isComplete
+		forecast.Returned[i].IsUpperLimit = !isComplete || r.mayCountDeletedRows(forecast.Returned[i])
 	}
 	forecast.isIncomplete = !isComplete
 	forecast.derived = derived
@@ -73,8 +74,17 @@ func (r Rows) ReadOutcome(ctx context.Context, c *Counter, forecast Outcome) Out
 	}
 
 	outcome.countReturned(r.Tables)
+	for i, count := range outcome.Returned {
+		outcome.Returned[i].IsUpperLimit = count.IsUpperLimit || r.mayCountDeletedRows(count)
+	}
 	outcome.nameDerivedRows()
 	return outcome
+}
+
+// mayCountDeletedRows is true for the dropped values of a large table, whose rows were not looked up.
+func (r Rows) mayCountDeletedRows(count Count) bool {
+	t, _ := r.findTable(count.Table)
+	return count.Kind == Updated && t.skipsDroppedValues()
 }
 
 // withNamesAfter returns rows whose statements use the names that the change has left.
@@ -90,7 +100,7 @@ func (r Rows) withNamesAfter() Rows {
 // judgeRows counts the rows that do not simply return, and those that meet a condition. If the change has renamed what
 // a foreign key names, it judges each row alone, and isComplete is false.
 func (r Rows) judgeRows(ctx context.Context, c *Counter, isIncludedSQL string) (_ []Count, isComplete bool) {
-	tables := ops.Filter(r.Tables, Table.HasSavedRows)
+	tables := ops.Filter(r.Tables, Table.needsJudgement)
 	if len(tables) == 0 {
 		return nil, true
 	}
@@ -128,6 +138,15 @@ func (r Rows) toCount(judged judgedRows) Count {
 		count.ValuesSQL = r.buildValuesSQL(t, judged.Addresses)
 	}
 	return count
+}
+
+// BuildHasSavedValueSQL returns a condition for a forecast: the row t still has what a column became, so it gets its
+// old value. The column has its name from after the change.
+func (r Rows) BuildHasSavedValueSQL(t Table, nameAfter string) string {
+	t.hasNamesAfter = true
+	c, _ := ops.Find(t.Columns, func(c Column) bool { return c.NameAfter == nameAfter })
+	return fmt.Sprintf("EXISTS (SELECT FROM %s AND k.was ? %s AND %s AND %s)",
+		r.buildFromSQL(t), c.BuildFieldSQL(), t.BuildHasKeySQL("t"), t.buildHasValueSQL(c, "became"))
 }
 
 // BuildIsSavedRowSQL returns a condition for a forecast: the row t of a table is among its saved rows.

@@ -35,7 +35,7 @@ ORDER BY 1, 3, 2, 4`
 // buildJudgementSQL selects the rows that do not simply return. It includes those that meet a condition on relation.
 func (r Rows) buildJudgementSQL(needs []string, isIncludedSQL string) string {
 	const union = "\n  UNION ALL "
-	tables := ops.Filter(r.Tables, Table.HasSavedRows)
+	tables := ops.Filter(r.Tables, Table.needsJudgement)
 	needs = append([]string{"SELECT NULL::tid, NULL::tid, NULL::text WHERE false"}, needs...)
 
 	return fmt.Sprintf(judgementSQL, joinMapped(tables, union, r.buildJudgedRowsSQL), strings.Join(needs, union),
@@ -52,13 +52,30 @@ const judgedRowsSQL = `SELECT k.ctid, k.relation,
 
 func (r Rows) buildJudgedRowsSQL(t Table) string {
 	fromSQL := r.nameSource(t) + " k"
+	conditionSQL := t.BuildIsSavedSQL()
+	if t.skipsDroppedValues() {
+		conditionSQL += " AND k.became IS DISTINCT FROM '{}'"
+	}
 	if t.IsDropped() {
-		return fmt.Sprintf(judgedRowsSQL, refusalField, "''", fromSQL, t.BuildIsSavedSQL())
+		return fmt.Sprintf(judgedRowsSQL, refusalField, "''", fromSQL, conditionSQL)
 	}
 
 	fromSQL += " LEFT JOIN LATERAL (" + t.buildLookupSQL("") + ") t ON true"
-	return fmt.Sprintf(judgedRowsSQL, refusalField, r.buildReasonSQL(t), fromSQL, t.BuildIsSavedSQL())
+	return fmt.Sprintf(judgedRowsSQL, refusalField, r.buildReasonSQL(t), fromSQL, conditionSQL)
 }
+
+// skipsDroppedValues is true if they are many, and if nothing can keep them from returning to the rows that exist.
+func (t Table) skipsDroppedValues() bool {
+	return t.IsLarge && len(t.ListDroppedColumns()) > 0 && len(t.listReturningKeys()) == 0
+}
+
+// needsJudgement is false if all saved rows simply return.
+func (t Table) needsJudgement() bool {
+	hasOnlyDroppedValues := t.IsDropped() || !t.IsWritten
+	return t.HasSavedRows() && !(hasOnlyDroppedValues && t.skipsDroppedValues() && !t.isReferenced())
+}
+
+func (t Table) isReferenced() bool { return t.IsDropped() && len(t.listReferringKeys()) > 0 }
 
 // buildReasonSQL judges a saved row k by the present row t, which may be missing. It is empty for a row that returns.
 func (r Rows) buildReasonSQL(t Table) string {
@@ -119,7 +136,7 @@ func (r Rows) buildIsDeletedByOtherSQL(t Table) string {
 // listNeeds returns queries for the place of a saved row, that of the saved row which it needs, and the Reason that it
 // gets if that row stays. The second place is NULL if no saved row can meet the need.
 func (r Rows) listNeeds() (needs []string) {
-	for _, t := range ops.Filter(r.Tables, Table.HasSavedRows) {
+	for _, t := range ops.Filter(r.Tables, Table.needsJudgement) {
 		for _, key := range ops.Filter(t.UniqueKeys, t.mayReturnValuesOf) {
 			needs = append(needs, r.buildUniqueNeedSQL(t, key))
 		}

@@ -74,6 +74,8 @@ const (
 	UnderDefault    Reason = "under default"
 	UnderTrigger    Reason = "under trigger"
 	LacksValue      Reason = "lacks value" // in a unique column, which therefore returns without NOT NULL
+	UnfitForType    Reason = "unfit"       // for the earlier type of its column, so that the undo fails
+	Narrowed        Reason = "narrowed"    // the earlier type of its column rounds or cuts its value
 	WrittenLate     Reason = "late"        // into something that the undo drops, and after the backup
 	RemovedSince    Reason = "removed"     // from where the change had moved a value, whose old form returns
 )

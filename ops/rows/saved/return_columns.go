@@ -13,10 +13,13 @@ import (
 
 // listCompletions returns the statements that follow the return of the other rows.
 func (r Rows) listCompletions(t Table) []string {
+	if t.IsPrefilled && !t.IsDropped() {
+		return nil
+	}
+
 	completions := r.listDroppedColumnUpdates(t)
 	if r.AppliesDeletions {
-		keys := ops.Filter(t.listReturningKeys(), t.hasAction)
-		completions = append(completions, ops.Map(keys, t.buildActionSQL)...)
+		completions = append(completions, ops.Map(t.ListKeysWithActions(), t.buildActionSQL)...)
 	}
 	return completions
 }

@@ -56,13 +56,10 @@ func (r Rows) findTable(name TableName) (_ Table, isSaved bool) {
 func (r Rows) ListReturnStatements() []string {
 	var disables, enables []string
 	for _, t := range r.Tables {
-		if !t.HasSavedRows() && len(r.listCompletions(t)) == 0 {
-			continue
-		}
-		for _, trigger := range t.Triggers {
-			disables = append(disables, fmt.Sprintf("ALTER TABLE ONLY %s DISABLE TRIGGER %s", t.Name, trigger.Name))
-			enables = append(enables,
-				fmt.Sprintf("ALTER TABLE ONLY %s %s TRIGGER %s", t.Name, trigger.EnableSQL, trigger.Name))
+		if t.HasSavedRows() || len(r.listCompletions(t)) > 0 {
+			off, on := t.listTriggerSwitches(t.Name)
+			disables = append(disables, off...)
+			enables = append(enables, on...)
 		}
 	}
 
@@ -71,6 +68,14 @@ func (r Rows) ListReturnStatements() []string {
 		return nil
 	}
 	return slices.Concat([]string{"SET LOCAL jit = off"}, disables, writes, enables, r.listCleanups())
+}
+
+func (t Table) listTriggerSwitches(name TableName) (disables, enables []string) {
+	for _, trigger := range t.Triggers {
+		disables = append(disables, fmt.Sprintf("ALTER TABLE ONLY %s DISABLE TRIGGER %s", name, trigger.Name))
+		enables = append(enables, fmt.Sprintf("ALTER TABLE ONLY %s %s TRIGGER %s", name, trigger.EnableSQL, trigger.Name))
+	}
+	return disables, enables
 }
 
 // ListLocks waits for the writers of the saved rows. The later statements see what these have committed.
@@ -104,7 +109,7 @@ func (r Rows) buildLockSQL(t Table, conditionSQL, mode string) string {
 func (r Rows) listWrites() []string {
 	var refills, completions []string
 	for _, t := range r.Tables {
-		if t.Deleted > 0 && t.IsDropped() {
+		if t.Deleted > 0 && t.IsDropped() && !t.IsPrefilled {
 			refills = append(refills, r.buildInsertSQL(t))
 		}
 		completions = append(completions, r.listCompletions(t)...)

@@ -2,6 +2,8 @@ package saved
 
 import (
 	"fmt"
+	"strconv"
+	"strings"
 
 	"github.com/dbbot/dbbot/ops"
 )
@@ -28,6 +30,22 @@ const (
 	// EarlySnapshotSQL selects one from before the oldest open transaction. An exact one lacks open subtransactions.
 	EarlySnapshotSQL = "pg_catalog.format('%1$s:%1$s:', pg_catalog.pg_snapshot_xmin(pg_catalog.pg_current_snapshot()))"
 )
+
+// Widen returns the snapshot as EarlySnapshotSQL would have selected it.
+func (s Snapshot) Widen() Snapshot {
+	first, _, _ := strings.Cut(string(s), ":")
+	return Snapshot(first + ":" + first + ":")
+}
+
+// FindFirstTransaction returns the oldest transaction that had not ended, as an xid. It is empty for the empty snapshot.
+func (s Snapshot) FindFirstTransaction() string {
+	text, _, _ := strings.Cut(string(s), ":")
+	withEpoch, err := strconv.ParseUint(text, 10, 64)
+	if err != nil {
+		return ""
+	}
+	return fmt.Sprint(uint32(withEpoch))
+}
 
 // isLaterSQL takes a row and a snapshot. A frozen row keeps an id that may seem to lie in the future.
 const isLaterSQL = `(pg_catalog.age(%[1]s.xmin)

@@ -23,6 +23,8 @@ type Table struct {
 	HasPrimaryKey bool
 	IsWritten     bool // otherwise the change has only dropped it, or some of its columns
 	IsDerived     bool `json:",omitempty"` // only triggers have written it
+	IsLarge       bool `json:"-"`          // its saved rows are too many to judge those that have only lost columns
+	IsPrefilled   bool `json:"-"`          // its dropped values have returned before the statements (prefill.go)
 
 	Assignments [][]string   // the columns that one statement has set together
 	Converted   []Conversion `json:",omitempty"`
@@ -43,6 +45,8 @@ type Table struct {
 type Changes struct {
 	Inserted, Deleted, Updated int64    // rows; a row that loses a column counts as updated
 	UpdatedColumns             []string // without quotes
+
+	Rewritten int64 `json:",omitempty"` // the updated rows that have not only lost columns
 }
 
 // HasSavedRows reports whether the change has changed any row.
@@ -51,6 +55,7 @@ func (c Changes) HasSavedRows() bool { return c.Inserted+c.Deleted+c.Updated > 0
 // summarySQL takes the saved rows, and a condition for those of a table.
 const summarySQL = `SELECT /* dbbot */ count(*) FILTER (WHERE was IS NULL), count(*) FILTER (WHERE became IS NULL),
 		count(*) FILTER (WHERE was IS NOT NULL AND became IS NOT NULL),
+		count(*) FILTER (WHERE was IS NOT NULL AND became <> '{}'),
 		ARRAY(SELECT DISTINCT pg_catalog.jsonb_object_keys(was) FROM %[1]s k
 			WHERE %[2]s AND became IS NOT NULL ORDER BY 1)
 	FROM %[1]s k WHERE %[2]s`
@@ -58,7 +63,7 @@ const summarySQL = `SELECT /* dbbot */ count(*) FILTER (WHERE was IS NULL), coun
 // QueueSummary reads the table's Changes. That needs no lock on the table itself.
 func (t *Table) QueueSummary(batch *pgx.Batch, undoTable string) {
 	batch.Queue(fmt.Sprintf(summarySQL, undoTable, t.BuildIsSavedSQL())).
-		QueryRow(connect.ScanInto(&t.Inserted, &t.Deleted, &t.Updated, &t.UpdatedColumns))
+		QueryRow(connect.ScanInto(&t.Inserted, &t.Deleted, &t.Updated, &t.Rewritten, &t.UpdatedColumns))
 }
 
 // Column is a column that is not generated.
@@ -74,7 +79,21 @@ type Column struct {
 
 	OperatorSchema string `json:",omitempty"` // see catalog.OperatorSchemaSQL
 
+	TypeAfter string `json:",omitempty"` // if the change has given it another type
+	Cast      Cast   `json:",omitempty"` // from that type
+
 	isUnsaved bool // a row fix has not changed it, or it is newer
+}
+
+// Cast is an expression whose text is a value in the form of a column's earlier type. {} stands for the present value.
+type Cast string
+
+// Apply returns the value itself for the empty cast.
+func (c Cast) Apply(valueSQL string) string {
+	if c == "" {
+		return valueSQL
+	}
+	return strings.Replace(string(c), "{}", valueSQL, 1)
 }
 
 // BuildEqualitySQL compares two values of the column, whatever the search path is.

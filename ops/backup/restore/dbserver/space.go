@@ -152,6 +152,14 @@ func (l LiveSpace) CheckRoomForCopy(ctx context.Context, conn *pgx.Conn, isLiveS
 	return nil
 }
 
+// HasAmpleRoom reports whether the live server is known to have room for twice the bytes, because its write-ahead log
+// gets them too.
+func (l LiveSpace) HasAmpleRoom(ctx context.Context, conn *pgx.Conn, bytes int64) (bool, error) {
+	room, err := l.readRoom(ctx, conn, true)
+	found, _ := room.CheckSpace("", 2*bytes)
+	return err == nil && found == NoShortage, err
+}
+
 func chooseLessSpace(a, b int64) int64 {
 	if a == UnknownSpace || b == UnknownSpace {
 		return max(a, b)

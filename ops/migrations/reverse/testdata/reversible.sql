@@ -192,3 +192,151 @@ INSERT INTO gifts VALUES (3);
 -- Case: volatile default and fill without a key
 ALTER TABLE events ADD id uuid DEFAULT gen_random_uuid(), ADD kind text;
 UPDATE events SET kind = name;
+
+-- Case: a narrower type rounds values
+ALTER TABLE orders ALTER weight TYPE int;
+
+-- Case: USING computes other values of the same type
+ALTER TABLE orders ALTER weight TYPE float8 USING weight * 2;
+
+-- Case: a key and its references get a wider type
+ALTER TABLE customers ALTER id TYPE bigint;
+ALTER TABLE orders ALTER customer_id TYPE bigint;
+ALTER SEQUENCE customers_id_seq AS bigint;
+
+-- Case: a type changes without a rewrite
+CREATE TABLE labels (id int PRIMARY KEY, name varchar(10) NOT NULL DEFAULT 'none' UNIQUE CHECK (name <> ''));
+INSERT INTO labels VALUES (1, 'one'), (2, 'two');
+-- The file:
+ALTER TABLE labels ALTER name TYPE text;
+
+-- Case: a column that a view reads gets another type
+DROP VIEW paid;
+DROP INDEX open_orders;
+ALTER TABLE orders ALTER state DROP DEFAULT, ALTER state TYPE text, ALTER state SET DEFAULT 'open';
+DROP TYPE state;
+CREATE VIEW paid AS SELECT id, total FROM orders WHERE state = 'paid';
+
+-- Case: text becomes an enum
+CREATE TABLE labels (id int PRIMARY KEY, color text NOT NULL DEFAULT 'red');
+INSERT INTO labels VALUES (1, 'red'), (2, 'Blue');
+-- The file:
+CREATE TYPE color AS ENUM ('red', 'blue');
+ALTER TABLE labels ALTER color DROP DEFAULT;
+ALTER TABLE labels ALTER color TYPE color USING lower(color)::color, ALTER color SET DEFAULT 'red';
+
+-- Case: Prisma removes a value of an enum
+CREATE TYPE "Role" AS ENUM ('USER', 'GUEST', 'ADMIN');
+CREATE TABLE "User" (id text PRIMARY KEY, role "Role" NOT NULL DEFAULT 'USER');
+INSERT INTO "User" VALUES ('a', 'USER'), ('b', 'ADMIN');
+-- The file:
+BEGIN;
+CREATE TYPE "Role_new" AS ENUM ('USER', 'ADMIN');
+ALTER TABLE "User" ALTER COLUMN "role" DROP DEFAULT;
+ALTER TABLE "User" ALTER COLUMN "role" TYPE "Role_new" USING ("role"::text::"Role_new");
+ALTER TYPE "Role" RENAME TO "Role_old";
+ALTER TYPE "Role_new" RENAME TO "Role";
+DROP TYPE "Role_old";
+ALTER TABLE "User" ALTER COLUMN "role" SET DEFAULT 'USER';
+COMMIT;
+
+-- Case: the values of an enum get other names
+CREATE TYPE size AS ENUM ('s', 'm', 'l');
+CREATE TABLE shirts (id int PRIMARY KEY, size size NOT NULL DEFAULT 'm');
+INSERT INTO shirts VALUES (1, 's'), (2, 'm'), (3, 'l');
+-- The file:
+ALTER TABLE shirts ALTER size DROP DEFAULT, ALTER size TYPE text;
+UPDATE shirts SET size = CASE size WHEN 's' THEN 'small' ELSE 'large' END;
+DROP TYPE size;
+CREATE TYPE size AS ENUM ('small', 'large');
+ALTER TABLE shirts ALTER size TYPE size USING size::size;
+
+-- Case: times get a zone in a database that is not in UTC
+DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET TimeZone = ''Asia/Tokyo''', current_database()); END $$;
+CREATE TABLE visits (id int PRIMARY KEY, at timestamp(3), day date);
+INSERT INTO visits VALUES (1, '2026-03-01 02:00', '2026-03-01'), (2, NULL, NULL);
+-- The file:
+ALTER TABLE visits ALTER at TYPE timestamptz USING at AT TIME ZONE 'UTC', ALTER day TYPE timestamptz;
+
+-- Case: JSON and arrays change their types
+ALTER TABLE orders ALTER details TYPE jsonb;
+ALTER TABLE customers ALTER "Nick Name" TYPE text[] USING ARRAY["Nick Name"];
+
+-- Case: a key of text becomes a uuid
+CREATE TABLE teams (id text PRIMARY KEY);
+CREATE TABLE members (id int PRIMARY KEY, team_id text REFERENCES teams);
+INSERT INTO teams VALUES ('a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11');
+INSERT INTO members SELECT 1, id FROM teams;
+-- The file:
+ALTER TABLE members DROP CONSTRAINT members_team_id_fkey;
+ALTER TABLE teams ALTER id TYPE uuid USING id::uuid;
+ALTER TABLE members ALTER team_id TYPE uuid USING team_id::uuid, ADD FOREIGN KEY (team_id) REFERENCES teams;
+
+-- Case: a column is dropped and added again
+ALTER TABLE orders DROP weight, ADD weight float8;
+
+-- Case: a filled column takes the name of a dropped one
+CREATE INDEX by_weight ON orders (weight);
+-- The file:
+ALTER TABLE orders ADD grams int;
+UPDATE orders SET grams = weight * 1000;
+ALTER TABLE orders DROP weight;
+ALTER TABLE orders RENAME grams TO weight;
+CREATE INDEX by_weight ON orders (weight);
+
+-- Case: a column is emptied before it is replaced
+UPDATE orders SET weight = NULL;
+ALTER TABLE orders DROP weight;
+ALTER TABLE orders ADD weight text;
+
+-- Case: a dropped column has an enum, a key, a reference and a check
+CREATE TYPE tier AS ENUM ('free', 'pro');
+CREATE TABLE seats (
+  id int PRIMARY KEY,
+  tier tier NOT NULL DEFAULT 'free',
+  token uuid NOT NULL DEFAULT gen_random_uuid() UNIQUE,
+  owner_id int REFERENCES customers ON DELETE SET NULL,
+  price int CHECK (price > 0 OR tier = 'free')
+);
+CREATE INDEX by_owner ON seats (owner_id, (price + 1)) WHERE price IS NOT NULL;
+INSERT INTO seats SELECT n, 'pro', md5(n::text)::uuid, n, n FROM generate_series(1, 9) n;
+-- The file:
+ALTER TABLE seats DROP tier, DROP token, DROP owner_id, DROP price;
+DROP TYPE tier;
+
+-- Case: a block writes through a partitioned table and a parent
+CREATE TABLE visits (id int PRIMARY KEY, page text) PARTITION BY RANGE (id);
+CREATE TABLE old_visits PARTITION OF visits FOR VALUES FROM (0) TO (5);
+CREATE TABLE new_visits PARTITION OF visits FOR VALUES FROM (5) TO (99);
+INSERT INTO visits SELECT n, 'page ' || n FROM generate_series(1, 8) n;
+-- The file:
+DO $$ BEGIN
+  UPDATE visits SET page = upper(page);
+  UPDATE visits SET id = id + 20 WHERE id = 2;
+END $$;
+
+-- Case: a block writes values that JSON would alter, several times
+CREATE TABLE documents (id int PRIMARY KEY, body json, event text, tables text);
+INSERT INTO documents VALUES (1, 'null'), (2, NULL), (3, '{"a":  "\u0041", "a": 1}'), (4, '4');
+-- The file:
+DO $$ BEGIN
+  EXECUTE 'UPDATE documents SET body = ''1''';
+  UPDATE documents SET body = '4' WHERE id > 2;
+  DELETE FROM documents WHERE id = 1;
+  INSERT INTO documents VALUES (1, '"again"'), (5, 'null');
+END $$;
+
+-- Case: a block catches an error after a write
+DO $$ BEGIN
+  UPDATE notes SET body = 'kept' WHERE id = 1;
+  BEGIN
+    UPDATE notes SET body = 'rolled back';
+    PERFORM 1 / 0;
+  EXCEPTION WHEN division_by_zero THEN NULL;
+  END;
+END $$;
+
+-- Case: a file disables all triggers while it writes
+ALTER TABLE customers DISABLE TRIGGER USER;
+DO $$ BEGIN UPDATE customers SET email = upper(email); END $$;
+ALTER TABLE customers ENABLE TRIGGER USER;

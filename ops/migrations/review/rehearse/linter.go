@@ -34,7 +34,7 @@ func (o *Observation) AddToSteps(steps []lint.ParsedStep) {
 		step.Rehearsal.TriedOnLiveRowsCount = o.countStatementsOnLiveRows(i, len(step.Traces))
 		step.Rehearsal.Effects = o.Effects
 		if i < len(o.Reverses.Reverses) && o.Reverses.Reverses[i] != nil {
-			step.Saving = describeSaving(o.Reverses.Reverses[i])
+			step.Saving = describeSaving(o.Reverses.Reverses[i], len(step.Traces))
 		}
 		if o.Comparison != nil {
 			step.Rehearsal.Comparison = &o.Comparison.Comparison
@@ -42,19 +42,27 @@ func (o *Observation) AddToSteps(steps []lint.ParsedStep) {
 	}
 }
 
-func describeSaving(r *reverse.Reverse) lint.Saving {
-	locks := ops.Map(r.ListCopiedTables(), func(t reverse.SavedTable) locking.Lock {
+func describeSaving(r *reverse.Reverse, statementCount int) lint.Saving {
+	locks := ops.Map(r.ListLockedTables(), func(t reverse.SavedTable) locking.Lock {
 		if t.BlocksReads {
 			return locking.Lock{Relation: t.Name.FormatKey(), Mode: locking.AccessExclusive}
 		}
 		return locking.Lock{Relation: t.Name.FormatKey(), Mode: locking.Exclusive}
 	})
-	return lint.Saving{
+	saving := lint.Saving{
 		Locks:           locks,
 		Statement:       r.FindCopyStatement(),
 		Duration:        r.SavingTime,
 		LargeStatements: r.LargeStatements,
 	}
+
+	if slices.ContainsFunc(r.ListLockedTables(), reverse.SavedTable.HasLargeSource) { // any write to it may be slow
+		saving.LargeStatements = nil
+		for i := range statementCount {
+			saving.LargeStatements = append(saving.LargeStatements, i)
+		}
+	}
+	return saving
 }
 
 // DropSlowSavings removes the reverses whose copies would keep others waiting for slow work, as the linter has found.

@@ -55,11 +55,13 @@ type Options struct {
 	Tool  planner.Tool
 	Table string // the tool's history table, as schema.name; may be empty
 
-	OmitsScratchRows  bool        // the files are not merged, so they must not meet the rows of ScratchServerURL
-	CopiesSmallTables bool        // Rehearse also tries the files on real rows, so they must be merged
-	Room              RoomChecker // required with CopiesSmallTables
+	OmitsScratchRows  bool         // the files are not merged, so they must not meet the rows of ScratchServerURL
+	CopiesSmallTables bool         // Rehearse also tries the files on real rows, so they must be merged
+	Room              reverse.Room // required with CopiesSmallTables
 
 	PreparesReverses bool // the steps are merged up migrations that may run next
+
+	MaxCopiedBytes int64 // replaces reverse.MaxCopiedBytes in tests
 }
 
 // Rehearser runs rehearsals and remembers their results. It is safe for concurrent use.

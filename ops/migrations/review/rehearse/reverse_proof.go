@@ -56,12 +56,13 @@ func (r *rehearsal) completeReverses(ctx context.Context, result record, cacheKe
 }
 
 func (r *rehearsal) checkSavedTables(ctx context.Context, set reverse.Set) reverse.Set {
+	limits := reverse.Limits{Room: r.options.Room, CopiedBytes: r.options.MaxCopiedBytes}
 	set.Reverses = slices.Clone(set.Reverses)
 	for step := range slices.Backward(set.Reverses) {
 		if set.Reverses[step] == nil {
 			continue
 		}
-		checked, err := set.Reverses[step].CheckTables(ctx, r.real.Reader)
+		checked, err := set.Reverses[step].CheckTables(ctx, r.real.Reader, limits)
 		set.Reverses[step] = checked
 		if _, hasReason := errors.AsType[*ops.Error](err); hasReason {
 			set = r.dropReverse(set, step, err)
@@ -90,6 +91,7 @@ func (r *reverseProof) prove(ctx context.Context) (reverse.Set, error) {
 	}
 	previewed, samples, err := r.previewRows(ctx)
 	if err == nil {
+		previewed = r.job.checkSavedTables(ctx, previewed) // the proof then uses the sources of the real run
 		err = r.selectTables(ctx, samples)
 	}
 	if err != nil {

@@ -26,11 +26,6 @@ const (
 	catalogueBytes = 8 << 20
 )
 
-// RoomChecker returns an *ops.Error if the server of conn may lack the room for a scratch database.
-type RoomChecker interface {
-	CheckRoomForCopy(ctx context.Context, conn *pgx.Conn, isLiveServer bool, bytes int64) error
-}
-
 //go:embed small_tables.sql
 var smallTablesSQL string
 

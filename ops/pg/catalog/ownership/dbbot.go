@@ -14,6 +14,10 @@ const (
 	UndoTablePrefix = "kept_"            // of the tables in RecordSchema that keep old rows for a week
 )
 
+// TemporaryPrefix begins the names of the triggers, columns, indexes and constraints that dbbot adds to the
+// application's tables while it saves or returns their values. They are no part of the schema.
+const TemporaryPrefix = "dbbot_undo_"
+
 // FallbackTable is dbbot's record if it cannot create its schema.
 const FallbackTable = toolhistory.FallbackTable
 
