@@ -141,6 +141,8 @@ func addMigrationFailure(v *answer.View, f apply.Failure, buttons []answer.Butto
 	}
 
 	switch {
+	case f.HasStages:
+		lines = append(lines, apply.ContinuationText)
 	case f.NothingRemains:
 		lines = append(lines, "This migration left no changes.")
 	case f.AppliedStatements > 0:
@@ -165,6 +167,8 @@ func addMigrationFailure(v *answer.View, f apply.Failure, buttons []answer.Butto
 
 func describeFailurePosition(f apply.Failure) string {
 	switch {
+	case f.IsInWork:
+		return "failed before its transaction"
 	case f.InRecord:
 		return "failed in dbbot's own record"
 	case f.Line > 0 && f.Column > 0:

@@ -327,12 +327,17 @@ func (m migrationChange) endAndInspectOrphanedRun(
 		m.tools.offerUndoOfOrphanedRun(ctx, &view, request, plan)
 		return command.ChangeDone, view, nil
 	case apply.SomeStepsDone:
-		view.Lead = plan.describePartialRun(len(result.FinishedSteps))
+		finished := len(result.FinishedSteps)
+		view.Lead = answer.JoinTexts(" ", plan.describePartialRun(finished), plan.describeStoppedStages(finished))
 		view = view.WithShortTitle("Failed: " + requests.PlanTitle(request))
 		view.AddResults(rowResults...)
 		m.tools.offerUndoOfOrphanedRun(ctx, &view, request, plan)
 		return command.ChangePartial, view, nil
 	case apply.NoStepDone:
+		if remains := plan.describeStoppedStages(0); remains != nil {
+			view = answer.View{Title: "Undo was interrupted", Lead: remains}
+			return command.ChangePartial, view.WithShortTitle("Failed: " + requests.PlanTitle(request)), nil
+		}
 		return command.ChangeNotDone, view, nil
 	}
 	view.AddSections(m.tools.migrationRepairSection(ctx, plan.Alias))

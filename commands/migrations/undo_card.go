@@ -111,17 +111,21 @@ func (m migrationPreview) returnsValues(step, statement int) bool {
 // returnRowTime is the rounded time in which one saved row returns to a small server.
 const returnRowTime = 10 * time.Microsecond
 
+// minStatedRowTime is the shortest lock on the returning rows of which the card warns.
+const minStatedRowTime = 2 * time.Second
+
 // timeLocksOfReverse corrects the times of a generated step, because the linter does not know how many rows return. It
 // returns a warning if a table stays blocked for long.
 func (m migrationPreview) timeLocksOfReverse(step int) (warning []lint.Finding) {
-	_, file, _ := m.undo.stored.find(m.steps[step].Step.Migration.Name)
-	var untimedRows int64
-	for _, t := range file.Reverse.Tables {
-		untimedRows += t.Inserted + t.Deleted + t.Updated
-	}
+	described := m.describeReturn(step)
+	firstLocking := m.clearWorkOfStages(step, described)
+	untimedRows := described.LockedRows
 
 	var blocked lint.BlockedTime
 	for i, statement := range slices.Backward(m.steps[step].Script.Statements) {
+		if i < firstLocking {
+			break
+		}
 		work := &m.WorkByStep[step][i]
 		work.HasUncheckedRows = work.HasUncheckedRows && !m.returnsValues(step, i) // refused rows are skipped
 		if !work.IsMeasured && (work.MayTakeLonger || work.Duration > 0) && m.returnsValues(step, i) {
@@ -144,6 +148,12 @@ func (m migrationPreview) timeLocksOfReverse(step int) (warning []lint.Finding) 
 				schema.DisplayName(f.Table), wording.FormatApproximateDuration(blocked.InServer))
 			warning = []lint.Finding{f}
 		}
+	}
+
+	if rowTime := time.Duration(described.LockedRows) * returnRowTime; warning == nil && rowTime >= minStatedRowTime {
+		f := lint.Finding{Rule: lint.LockHeldRule, Level: lint.Warning, Step: step, Statement: -1}
+		f.Message = "The returning rows stay locked for " + wording.FormatApproximateDuration(rowTime) + "."
+		return []lint.Finding{f}
 	}
 	return warning
 }

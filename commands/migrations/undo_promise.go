@@ -170,7 +170,7 @@ func (m migrationPreview) describeUndo() string {
 	}
 
 	reverses := m.Rehearsal.Reverses.Reverses
-	caveat := DescribeLossInCrash(m.server, "the Undo")
+	caveat := answer.JoinNonEmpty(" ", describeLargeSaving(reverses), DescribeLossInCrash(m.server, "the Undo"))
 	switch {
 	case slices.ContainsFunc(reverses, func(r *reverse.Reverse) bool { return r.MayExceedRows }):
 		limit := reverse.FormatRowLimit() + " a statement."

@@ -40,7 +40,12 @@ func (m migrationPreview) returningValuesSection() *answer.Section {
 	}
 
 	lines := savedrows.DescribeReturned(m.limitToRehearsal(m.undo.since.Rows), savedrows.Forecast)
-	for _, s := range ops.Filter(m.steps, isGenerated) {
+	for i, s := range m.steps {
+		if !isGenerated(s) {
+			continue
+		}
+		lines = ops.AppendNew(lines, describeStages(m.describeReturn(i))...)
+
 		_, file, _ := m.undo.stored.find(s.Step.Migration.Name)
 		if s.Step.File().IsBlank() {
 			lines = append(lines, answer.ShortName(file.Name)+" changed nothing, so only the history changes.")
@@ -69,7 +74,7 @@ func (m migrationPreview) limitToRehearsal(forecast saved.Outcome) saved.Outcome
 		tried, _ := ops.Find(m.Rehearsal.Effects.Counts, func(c lint.RowCounts) bool {
 			return c.Key == count.Table.FormatKey()
 		})
-		if count.Kind == saved.Updated && tried.IsCounted && tried.Changed > 0 {
+		if count.Kind == saved.Updated && !count.IsUpperLimit && tried.IsCounted && tried.Changed > 0 {
 			count.Rows = min(count.Rows, tried.Changed)
 		}
 		return count
@@ -98,15 +103,12 @@ func (m migrationPreview) describeSearchTime() answer.Text {
 	return answer.Textf(format, answer.JoinNames(tables), wording.FormatApproximateDuration(total))
 }
 
-// listStepsWithoutValues omits the statements that return values, which returningValuesSection describes.
+// listStepsWithoutValues omits the stages and the values of reverses, which returningValuesSection describes.
 func (m migrationPreview) listStepsWithoutValues() []apply.PreparedStep {
 	steps := slices.Clone(m.steps)
 	for i, step := range m.steps {
-		steps[i].Script.Statements = nil
-		for n, statement := range step.Script.Statements {
-			if !isGenerated(step) || !m.returnsValues(i, n) {
-				steps[i].Script.Statements = append(steps[i].Script.Statements, statement)
-			}
+		if _, file, _ := m.undo.stored.find(step.Step.Migration.Name); isGenerated(step) {
+			steps[i].Script = script.Parse([]byte(file.Reverse.FormatSchemaSQL()))
 		}
 	}
 	return steps

@@ -190,6 +190,7 @@ type run struct {
 
 	deadlockTimeout time.Duration // the server's setting
 	guard           *guard        // nil if none runs
+	hasWorked       bool          // for the observer of the current step
 	isUnguarded     bool          // a guard could not start
 
 	foundFreeAt time.Time // of the last look without a holder; zero after a conflict
@@ -248,6 +249,7 @@ func (r *run) runSteps(ctx context.Context, steps []PreparedStep) error {
 			return r.addFinishedStepsToError(r.stoppedError(ctx, ""))
 		}
 		r.warnings = nil
+		r.hasWorked = false
 		clear(r.affectedRows)
 		if err := r.runObservedStep(ctx, i, s); err != nil {
 			return r.addFinishedStepsToError(err)

@@ -38,7 +38,9 @@ type Failure struct {
 	AppliedStatements int      // statements of this file that are committed
 	NothingRemains    bool     // certainly nothing of this file remains
 	InvalidIndexes    []string // that this file left
-	IsEndedWait       bool     `json:"-"` // dbbot has stopped waiting for a table. Message and Hint are its own
+	IsEndedWait       bool     `json:"-"`          // dbbot has stopped waiting for a table. Message and Hint are its own
+	HasStages         bool     `json:",omitempty"` // of an undo. What they have committed remains for the next one
+	IsInWork          bool     `json:",omitempty"` // the observer's work has failed, before the file's transaction
 	mayHaveCommitted  bool     // the failed statement commits while it runs
 	onlyIndexesRemain bool     // certainly nothing but InvalidIndexes remains
 }
@@ -46,6 +48,7 @@ type Failure struct {
 // reportFailure completes the failure, adds it to the report, and returns the error for people.
 func (r *run) reportFailure(ctx context.Context, p PreparedStep, f Failure, err error) error {
 	f.Name, f.Path = p.Step.Migration.Name, p.Step.File().Path
+	f.HasStages = p.Step.Down && r.hasWorked
 	if ended, hasEnded := errors.AsType[*endedWaitError](err); hasEnded {
 		return r.reportEndedWait(ctx, p, f, ended)
 	}
@@ -106,7 +109,9 @@ func (f Failure) describe(err error) string {
 		return userErr.Message
 	}
 	where := ops.PrintableName(f.Path)
-	if f.InRecord {
+	if f.IsInWork {
+		where = "The preparation of " + where
+	} else if f.InRecord {
 		where = "dbbot's record of " + where
 	} else if f.Line > 0 {
 		where = fmt.Sprintf("%s, line %d", where, f.Line)
@@ -125,11 +130,16 @@ func (f Failure) describe(err error) string {
 	return where + " failed. dbbot's log has the cause."
 }
 
+// ContinuationText says what remains of an undo that has ended after some of its stages.
+const ContinuationText = "The values that have returned stay, and the next Undo continues with the others."
+
 // describeRemains says which changes of the file remain in the database.
 func (f Failure) describeRemains() string {
 	name := ops.PrintableName(f.Name)
 	var text string
 	switch {
+	case f.HasStages:
+		return name + " stays applied. " + ContinuationText
 	case f.NothingRemains:
 		return "No changes of " + name + " remain."
 	case f.mayHaveCommitted:

@@ -84,7 +84,7 @@ func (r *run) runObservedStep(ctx context.Context, stepIndex int, p PreparedStep
 	}
 	runWork := func(ctx context.Context, work lockwait.Work) error { return r.runWork(ctx, p, work) }
 	if err := p.Observer.Prepare(ctx, r.conn, runWork); err != nil {
-		return r.rollBackAndReport(ctx, p, Failure{InRecord: true}, err)
+		return r.rollBackAndReport(ctx, p, Failure{InRecord: true, IsInWork: true}, err)
 	}
 	if err := r.runStep(ctx, stepIndex, p); err != nil {
 		return err

@@ -14,6 +14,7 @@ func (r *run) runWork(ctx context.Context, p PreparedStep, work lockwait.Work) e
 		return err
 	}
 
+	r.hasWorked = true
 	r.report.HasTemporaryObjects = true
 	report := func(activity string) { r.reportProgress(p, 0, activity) }
 	report(work.Activity)

@@ -103,6 +103,14 @@ func (p *proof) compareRows(ctx context.Context) error {
 		}
 	}
 
+	if err := r.checkTables(ctx, connect.Reader{Conn: p.conn}); err != nil {
+		return err
+	}
+	if r.checkCopiedBytes(r.listCopiedTables()) != nil { // the proof has found further tables
+		r.chooseSources()
+		r.Space.MaxBytes = max(r.Space.MaxBytes, saved.MaxUndoBytes)
+	}
+
 	s := &saver{Reverse: r, table: saved.NewMigrationUndoTable(0, time.Now(), 0)}
 	checksumsSQL := append([]string{connect.TransactionSettingsSQL(textSettings)}, r.listChecksumQueries()...)
 	before, err := queryScript(ctx, p.conn, checksumsSQL)

@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/lockwait"
 	"github.com/dbbot/dbbot/ops/pg/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/pg/script"
 	"github.com/dbbot/dbbot/ops/rows/saved"
 )
 
@@ -191,23 +192,31 @@ func (s *stagedReverse) format() string {
 // Return says how the values of a reverse return.
 type Return struct {
 	FilledTables []saved.TableName // get temporary columns
+	AddedBytes   int64             // by which they may grow, because each row is written again
 	HasBatches   bool
 	HasStages    bool
 
-	TransactionSQL string // follows the stages
-	OpeningSQL     string // begins it, and blocks nobody
-	LockedRows     int64  // return after that
+	OpeningStatements int   // begin the transaction, and block nobody
+	LockingStatements int   // follow them until the end of the file
+	LockedRows        int64 // return in those
 }
 
 // DescribeReturn takes the choices of FormatSQL.
 func (r *Reverse) DescribeReturn(choices Choices) Return {
 	s := r.planStages(choices)
 	described := Return{
-		FilledTables:   ops.Map(s.prefills, func(p saved.Prefill) saved.TableName { return p.Table.Name }),
-		HasBatches:     s.returnsBatches || len(s.prefills) > 0,
-		HasStages:      len(s.stages) > 0,
-		TransactionSQL: s.formatTransaction(),
-		OpeningSQL:     formatStatements(s.opening),
+		HasBatches:        s.returnsBatches || len(s.prefills) > 0,
+		HasStages:         len(s.stages) > 0,
+		OpeningStatements: len(s.opening),
+	}
+	if described.HasStages {
+		described.LockingStatements = len(script.Parse([]byte(s.final.formatWithRows(s.rows) + "COMMIT")).Statements)
+	}
+	for _, t := range r.Tables {
+		if _, isFilled := s.findPrefill(t.Name); isFilled {
+			described.FilledTables = append(described.FilledTables, t.Name)
+			described.AddedBytes += t.Bytes
+		}
 	}
 	if s.returnsBatches {
 		return described
