@@ -19,8 +19,8 @@ type Observer interface {
 	BeforeFile(ctx context.Context, conn *pgx.Conn, history planner.HistoryTable) error
 	AfterFile(ctx context.Context, conn *pgx.Conn)
 
-	// Prepare follows BeforeFile, and BeforeAttempt precedes each attempt. Both run outside a transaction, and the
-	// temporary tables that they create remain for the file.
+	// Prepare follows BeforeFile and WantsRepeat, and BeforeAttempt precedes each attempt. Both run outside a
+	// transaction, and the temporary tables that they create remain for the file.
 	Prepare(ctx context.Context, conn *pgx.Conn, run lockwait.RunWork) error
 	BeforeAttempt(ctx context.Context, conn *pgx.Conn) error
 
@@ -82,8 +82,7 @@ func (r *run) runObservedStep(ctx context.Context, stepIndex int, p PreparedStep
 	if err := p.Observer.BeforeFile(ctx, r.conn, r.HistoryTable()); err != nil {
 		return r.rollBackAndReport(ctx, p, Failure{InRecord: true}, err)
 	}
-	runWork := func(ctx context.Context, work lockwait.Work) error { return r.runWork(ctx, p, work) }
-	if err := p.Observer.Prepare(ctx, r.conn, runWork); err != nil {
+	if err := r.prepareObserver(ctx, p); err != nil {
 		return r.rollBackAndReport(ctx, p, Failure{InRecord: true, IsInWork: true}, err)
 	}
 	if err := r.runStep(ctx, stepIndex, p); err != nil {

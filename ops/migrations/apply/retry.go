@@ -71,7 +71,13 @@ func (r *run) retryWhileLocked(
 			r.noteRetries(p, retry, order)
 			return nil
 		}
-		if errors.Is(err, errEarlyLockRefused) || (isUndone && p.Observer != nil && p.Observer.WantsRepeat(err)) {
+		if errors.Is(err, errEarlyLockRefused) {
+			continue
+		}
+		if isUndone && p.Observer != nil && p.Observer.WantsRepeat(err) {
+			if err := r.prepareObserver(ctx, p); err != nil {
+				return err
+			}
 			continue
 		}
 

@@ -8,6 +8,12 @@ import (
 
 // This file does the work that an observer needs before the transaction of its file.
 
+func (r *run) prepareObserver(ctx context.Context, p PreparedStep) error {
+	return p.Observer.Prepare(ctx, r.conn, func(ctx context.Context, work lockwait.Work) error {
+		return r.runWork(ctx, p, work)
+	})
+}
+
 // runWork gives way to the application as a file does. It leaves the tool's history as it is.
 func (r *run) runWork(ctx context.Context, p PreparedStep, work lockwait.Work) error {
 	if err := r.createRecordTable(ctx); err != nil {

@@ -43,6 +43,8 @@ type write struct {
 	row    string
 	values map[string]string // nil for a deletion
 	isNew  bool
+
+	movedFrom string // the row that has got this key
 }
 
 var itemDefaults = map[string]string{"price": "10", "min_price": "0", "max_price": "1000000", "tier": "trial"}
@@ -55,6 +57,9 @@ func (r rowValues) apply(writes []write) rowValues {
 	}
 
 	for _, w := range writes {
+		if w.movedFrom != "" && result[w.movedFrom] != nil {
+			result[w.row] = result[w.movedFrom]
+		}
 		if w.isNew && strings.HasPrefix(w.row, "items ") {
 			result[w.row] = maps.Clone(itemDefaults)
 		} else if w.isNew && !strings.HasPrefix(w.row, "extras ") {
@@ -165,6 +170,7 @@ func (a *application) drawWrite() write {
 		update("items", "closed_at", "2"+value+"-01-01T00:00:00"),
 		update("lists", "name", value),
 		update("entries", "cents", value),
+		{row: "items " + value, values: map[string]string{"id": value}, movedFrom: "items " + id},
 		{row: "items " + id},
 		{row: "lists " + list},
 	}
@@ -174,6 +180,9 @@ func (a *application) drawWrite() write {
 // tryWrite returns what it has written in an open transaction, or nothing after a rollback.
 func tryWrite(ctx context.Context, conn *pgx.Conn, w write) []write {
 	table, id, _ := strings.Cut(w.row, " ")
+	if w.movedFrom != "" {
+		id = strings.TrimPrefix(w.movedFrom, table+" ")
+	}
 	columns := slices.Sorted(maps.Keys(w.values))
 	names := strings.Join(columns, ", ")
 	values := strings.Join(ops.Map(columns, func(column string) string { return "'" + w.values[column] + "'" }), ", ")
@@ -195,6 +204,9 @@ func tryWrite(ctx context.Context, conn *pgx.Conn, w write) []write {
 	if conn.QueryRow(ctx, sql).Scan(&cascaded) != nil {
 		_, _ = conn.Exec(ctx, "ROLLBACK")
 		return nil
+	}
+	if w.movedFrom != "" {
+		return []write{w, {row: w.movedFrom}}
 	}
 	return append(ops.Map(cascaded, func(item int) write { return write{row: fmt.Sprint("items ", item)} }), w)
 }

@@ -37,6 +37,7 @@ func (h *history) runMigration(sql string) change {
 	set := h.rehearse(sql)
 
 	var reason string
+	h.killAt(migrationKills[h.random.IntN(len(migrationKills))])
 	h.writeDuring(func() { reason = h.apply(set) })
 	if reason != "" {
 		h.shop.t.Logf("no undo: %s", reason)
@@ -51,6 +52,9 @@ func (h *history) runMigrationAlone(sql string) change {
 }
 
 func (migrationChange) undo(h *history) (_ saved.Outcome, redo change) {
+	if h.random != nil {
+		h.killAt(undoKills[h.random.IntN(len(undoKills))])
+	}
 	h.shop.undo(nil)
 	return h.readOutcome(), nil
 }

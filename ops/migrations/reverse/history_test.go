@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops/rows/saved"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -63,7 +64,19 @@ var historySchemaChanges = []string{
 	"ALTER TABLE items DROP title",
 	"ALTER TABLE items ALTER tier SET DEFAULT 'basic'",
 	"DROP TRIGGER book ON entries",
+	"ALTER TABLE items DROP title, ADD extra text",
+	"ALTER TABLE items DROP closed_at",
+	"ALTER TABLE items ALTER min_price TYPE text",
+	"ALTER TABLE items ALTER price TYPE bigint",
+	"DO $$ BEGIN UPDATE items SET min_price = 2 WHERE id <= %[1]d; DELETE FROM items WHERE id = 4; END $$",
+	"INSERT INTO lists VALUES (1, 'first'), (7, 'seventh') ON CONFLICT (id) DO UPDATE SET name = excluded.name",
 }
+
+// The session of a migration or of its undo may end at one of these steps.
+var (
+	migrationKills = []string{"", "saving work", "begun", "written"}
+	undoKills      = []string{"", "undo batch", "undo stage", "written"}
+)
 
 // change is a row fix, a migration or an undo that has run.
 type change interface {
@@ -82,6 +95,7 @@ type history struct {
 func TestNoWriteIsLostAndEachRowIsRightOrNamed(t *testing.T) {
 	runSeeds(t, 200, func(t *testing.T, random *rand.Rand) {
 		s := newShop(t, historySchemaSQL)
+		s.drawSize(random)
 		h := &history{shop: s, application: newApplication(t, s.url, random), random: random}
 		s.onPhase = h.notePhase
 		s.takeBackup = func() { h.backup = readRowValues(t, s.url) }
@@ -114,6 +128,8 @@ func (h *history) runRound() bool {
 		}
 		before, done = h.undoAndCheck(done, before)
 	}
+	testkit.FailOnError(t, h.service.DropLeftovers(t.Context(), "shop")) // the writers may have kept them
+	h.expectNoTemporaryObjects()
 	return true
 }
 
@@ -164,7 +180,11 @@ func (h *history) undoAndCheck(done change, beforeChange rowValues) (beforeUndo 
 	present := readRowValues(t, h.url)
 	expected := beforeChange.apply(slices.Concat(earlier, h.writes))
 	for _, row := range present.listDifferences(expected) {
-		if !slices.Contains(named, row) {
+		// A row with another key counts as deleted and added, so it does not get its old values.
+		hasOtherKey := present[row] != nil && slices.ContainsFunc(slices.Concat(earlier, h.writes), func(w write) bool {
+			return w.movedFrom != "" && w.row == row
+		})
+		if !slices.Contains(named, row) && !hasOtherKey {
 			t.Errorf("%s is %v instead of %v, and is not named", row, present[row], expected[row])
 		}
 	}

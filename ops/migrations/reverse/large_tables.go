@@ -3,6 +3,7 @@ package reverse
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/jackc/pgx/v5"
 
@@ -41,32 +42,49 @@ func (s *saver) createEarlyTables(ctx context.Context, tx *pgx.Conn) error {
 	return err
 }
 
-// listWork returns what precedes the file, in its order. Each work also runs inside the transaction of a proof.
-func (s *saver) listWork(ctx context.Context, conn *pgx.Conn) []lockwait.Work {
-	if !s.HasLargeTables() {
-		return nil
-	}
-
+// listWork returns what must still precede the file, in its order. It also runs inside the transaction of a proof.
+func (s *saver) listWork(ctx context.Context, conn *pgx.Conn) (all []lockwait.Work) {
 	const activity = "saving values"
-	copyEarly := func(report func(string)) error {
-		if err := s.commitEarlyTables(ctx, conn); err != nil {
-			return err
+	if s.HasLargeTables() && s.firstTransaction == "" {
+		createTables := func(func(string)) error { return s.commitEarlyTables(ctx, conn) }
+		copyEarly := func(report func(string)) error { return s.copyEarly(ctx, conn, report) }
+		all = []lockwait.Work{
+			{Activity: activity, Locks: s.listReadLocks(), Run: createTables},
+			{Activity: activity, Run: copyEarly},
 		}
-		return s.copyEarly(ctx, conn, report)
 	}
-	all := []lockwait.Work{{Activity: activity, Locks: s.listReadLocks(), Run: func(func(string)) error { return nil }}}
-	all = append(all, lockwait.Work{Activity: activity, Run: copyEarly})
 
 	for i, t := range s.Tables {
-		addTriggers := func(func(string)) error {
-			return connect.ExecScript(ctx, conn, connect.TransactionSettingsSQL(textSettings), s.buildTriggersSQL(t, i))
-		}
-		if t.hasOwnTriggers() {
+		if t.hasOwnTriggers() && !slices.Contains(s.withTriggers, t.Name) {
 			locks := []lockwait.Lock{{Relation: string(t.Name), Mode: "ShareRowExclusive"}}
+			addTriggers := func(func(string)) error { return s.addTriggers(ctx, conn, i) }
 			all = append(all, lockwait.Work{Activity: activity, Locks: locks, Run: addTriggers})
 		}
 	}
 	return all
+}
+
+func (s *saver) addTriggers(ctx context.Context, conn *pgx.Conn, index int) error {
+	t := s.Tables[index]
+	err := connect.ExecScript(ctx, conn, connect.TransactionSettingsSQL(textSettings), s.buildTriggersSQL(t, index))
+	if err == nil {
+		s.withTriggers = append(s.withTriggers, t.Name)
+	}
+	return err
+}
+
+// useTriggersFor lets the next attempt save some tables by triggers, which no writer can make miss a row.
+func (r *Reverse) useTriggersFor(isChosen func(SavedTable) bool) {
+	for i, t := range r.Tables {
+		if isChosen(t) && t.AllowsOwnTriggers {
+			r.Tables[i].Method = byCopy
+			r.Tables[i].Source = fromOwnTriggers
+			r.Space.MaxBytes = max(r.Space.MaxBytes, saved.MaxUndoBytes)
+		}
+	}
+	if !slices.ContainsFunc(r.Tables, SavedTable.isSavedByStatement) {
+		r.SavedStatements = nil
+	}
 }
 
 // listReadLocks lets the run wait for a session that blocks the readers of a table.
@@ -84,7 +102,7 @@ func (s *saver) commitEarlyTables(ctx context.Context, conn *pgx.Conn) error {
 	return pgx.BeginFunc(ctx, conn, func(pgx.Tx) error { return s.createEarlyTables(ctx, conn) })
 }
 
-// Prepare runs after BeforeFile. It returns an error only if the file must not begin.
+// Prepare runs after BeforeFile, and before a repeat. It returns an error only if the file must not begin.
 func (r *Recorder) Prepare(ctx context.Context, conn *pgx.Conn, run lockwait.RunWork) error {
 	for _, work := range r.listWork(ctx, conn) {
 		if r.failure != nil {
@@ -92,10 +110,12 @@ func (r *Recorder) Prepare(ctx context.Context, conn *pgx.Conn, run lockwait.Run
 		}
 
 		err := run(ctx, work)
-		if err != nil && (conn.IsClosed() || ctx.Err() != nil || connect.SQLState(err) == "" && !isReason(err)) {
+		isRefusal := connect.SQLState(err) != "" || isReason(err)
+		if err != nil && (conn.IsClosed() || ctx.Err() != nil || !isRefusal) {
 			return err
 		}
 		r.failure = explainSavingError(err)
+		ops.MarkCrashPoint(ctx, "saving work")
 	}
 	return r.keepPromise(ctx, false)
 }

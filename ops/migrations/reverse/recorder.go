@@ -28,7 +28,7 @@ const (
 	// maxRepeats is how often a file runs again because other rows began to match a statement after their saving.
 	maxRepeats = 3
 	// maxCheapAttempt is the longest attempt that is simply repeated. After a longer one, the next attempt copies the
-	// tables if it may, because the application would probably write again meanwhile.
+	// tables or uses triggers, because the application would probably write again meanwhile.
 	maxCheapAttempt = 250 * time.Millisecond
 
 	// No card has announced the lock of such a copy. So these limit the statements that change the table, and the rest
@@ -190,8 +190,11 @@ func (r *Recorder) prepareRepeat() bool {
 	r.repeats++
 	needsCopy := r.repeats == maxRepeats || r.times.total > cmp.Or(r.maxCheapAttempt, maxCheapAttempt)
 	isBrief := !slices.ContainsFunc(missed, r.times.forbidsLateCopy)
-	if needsCopy && isBrief && r.checkCopiedBytes(append(missed, r.listCopiedTables()...)) == nil {
+	fits := r.checkCopiedBytes(append(missed, r.listCopiedTables()...)) == nil
+	if needsCopy && isBrief && fits {
 		r.copyWhole(isMissed)
+	} else if needsCopy {
+		r.useTriggersFor(isMissed)
 	}
 	r.failure = nil
 	return true

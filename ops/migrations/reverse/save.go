@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -39,7 +40,8 @@ type saver struct {
 	found        fix.FoundRows          // of the running statement
 
 	isUnlogged       bool   // the undo table
-	firstTransaction string // of the early copies
+	firstTransaction string // of the early copies; empty until the undo table of large tables exists
+	withTriggers     []saved.TableName
 }
 
 // tableWrites is a value of writesSQL.
@@ -120,7 +122,11 @@ func (s *saver) begin(ctx context.Context, tx *pgx.Conn) error {
 	s.Snapshot = saved.Snapshot(values["snapshot"])
 	s.savedWrites = map[uint32]int64{}
 	s.writesBefore = nil
-	return json.Unmarshal([]byte(values["writes"]), &s.writesBefore)
+	err = json.Unmarshal([]byte(values["writes"]), &s.writesBefore)
+
+	ownName := saved.TableName(saved.Schema + "." + s.table.BareName())
+	maps.DeleteFunc(s.writesBefore, func(_ uint32, writes tableWrites) bool { return writes.Name == ownName })
+	return err
 }
 
 func (s *saver) createUndoTable(ctx context.Context, tx *pgx.Conn) (err error) {

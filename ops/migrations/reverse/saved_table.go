@@ -26,8 +26,9 @@ type LargeFacts struct {
 	IsRewritten  bool `json:",omitempty"`
 	SkipsColumns bool `json:",omitempty"` // the file neither adds nor removes rows, so IsSkipped holds for all of them
 
-	allowsOwnTriggers bool
-	expectedRows      int64 // that its large statements change, by PostgreSQL's estimate
+	AllowsOwnTriggers bool `json:",omitempty"`
+
+	expectedRows int64 // that its large statements change, by PostgreSQL's estimate
 }
 
 type savingMethod int
@@ -126,7 +127,7 @@ func (r *Reverse) addTable(file fileWrites, table *object, isWritten bool, metho
 	t.Assignments = file.listAssignments(t)
 	t.Converted = append(t.Converted, file.listConversions(t)...)
 	t.FirstWrite = file.findFirstWrite(t)
-	t.allowsOwnTriggers = file.allowsOwnTriggers(t, table)
+	t.AllowsOwnTriggers = file.allowsOwnTriggers(t, table)
 	t.MayGetRows = method == byStatement && slices.ContainsFunc(file.all, func(e effects.Effect) bool {
 		return e.Is(effects.Insert) && isOfTable(e, t.Name, t.NameAfter)
 	})

@@ -1,15 +1,12 @@
 package reverse_test
 
 import (
-	"cmp"
 	"context"
 	_ "embed"
 	"fmt"
 	"log/slog"
-	"maps"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -26,7 +23,6 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/review"
 	"github.com/dbbot/dbbot/ops/migrations/review/rehearse"
 	"github.com/dbbot/dbbot/ops/migrations/runner"
-	"github.com/dbbot/dbbot/ops/pg/clients"
 	"github.com/dbbot/dbbot/ops/pg/script"
 	"github.com/dbbot/dbbot/ops/rows/relation"
 	"github.com/dbbot/dbbot/ops/rows/saved"
@@ -59,6 +55,10 @@ type shop struct {
 	afterSaving func() // the rows of a statement; may be nil
 	takeBackup  func() // before an undo that destroys values; may be nil
 	earlierWait apply.Wait
+
+	onCrashPoint func(step string) // may be nil
+	wasKilled    bool              // the last run
+	upRequest    int
 
 	rehearsesUndo   bool
 	undoRun         reverse.UndoRun
@@ -151,7 +151,13 @@ func (s *shop) rehearse(files ...string) reverse.Set {
 func (s *shop) runSteps(steps []apply.PreparedStep) error {
 	server, _ := s.readStatus()
 	s.requests++
-	_, err := s.service.RunSteps(s.t.Context(), runner.Run{
+	ctx := s.t.Context()
+	if s.onCrashPoint != nil {
+		ctx = ops.WithCrashPoints(ctx, s.onCrashPoint)
+	}
+
+	s.wasKilled = false
+	_, err := s.service.RunSteps(ctx, runner.Run{
 		Database:    "shop",
 		Request:     approval.Request{ID: approval.RequestID(s.requests), RequestedAt: time.Now()},
 		Identity:    server.Identity(),
@@ -160,6 +166,25 @@ func (s *shop) runSteps(steps []apply.PreparedStep) error {
 		EarlierWait: s.earlierWait,
 	})
 	return err
+}
+
+// runOnceAt calls do when a run first reaches a step.
+func (s *shop) runOnceAt(step string, do func()) {
+	s.onCrashPoint = func(reached string) {
+		if reached == step {
+			step = ""
+			do()
+		}
+	}
+}
+
+// killAt ends the session of the next run that reaches a step. apply and undo then repeat that run.
+func (s *shop) killAt(step string) {
+	s.runOnceAt(step, func() {
+		s.wasKilled = true
+		clustertest.Exec(s.t, s.url, `SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_activity
+			WHERE datname = current_database() AND application_name LIKE 'dbbot migration%'`)
+	})
 }
 
 // observer lets a test write between the saving of a statement's rows and that statement.
@@ -191,7 +216,12 @@ func (s *shop) apply(set reverse.Set) (reason string) {
 			steps[i].Observer = observer{recorder, s.afterSaving}
 		}
 	}
-	testkit.FailOnError(s.t, s.runSteps(steps))
+	err := s.runSteps(steps)
+	if s.wasKilled {
+		return s.apply(set)
+	}
+	testkit.FailOnError(s.t, err)
+	s.upRequest = s.requests
 
 	if set.Obstacle != nil {
 		return set.Obstacle.Reason
@@ -237,6 +267,24 @@ func (s *shop) readSince() (since reverse.LaterWrites, _ error) {
 // undo undoes the last run.
 func (s *shop) undo(values map[string]string) reverse.LaterWrites {
 	s.t.Helper()
+	since, err := s.tryUndo(values)
+	if s.wasKilled {
+		return s.undo(values)
+	}
+	testkit.FailOnError(s.t, err)
+
+	var object string
+	read := reverse.FindRemainingDifference(s.recorders[0].History(), s.listReversesNewestFirst())
+	_, err = s.service.RunReadOnly(s.t.Context(), "shop", relation.StoreResult(&object, read))
+	if err != nil || (object != s.differingObject && !s.mayDiffer) {
+		s.t.Errorf("the check after the undo found %q, %v", object, err)
+	}
+	return since
+}
+
+// tryUndo returns the error of the run.
+func (s *shop) tryUndo(values map[string]string) (reverse.LaterWrites, error) {
+	s.t.Helper()
 	since, err := s.readSince()
 	testkit.FailOnError(s.t, err)
 	choices := reverse.Choices{Values: values, AppliesDeletions: since.Rows.MayLackParents()}
@@ -252,7 +300,7 @@ func (s *shop) undo(values map[string]string) reverse.LaterWrites {
 	}
 
 	_, status := s.readStatus()
-	steps, err := status.WithReverses(reversed).PlanUndo(int64(s.requests), s.upSteps[0].From)
+	steps, err := status.WithReverses(reversed).PlanUndo(int64(s.upRequest), s.upSteps[0].From)
 	testkit.FailOnError(s.t, err)
 	if s.rehearsesUndo {
 		session := s.service.NewSession("shop")
@@ -262,15 +310,7 @@ func (s *shop) undo(values map[string]string) reverse.LaterWrites {
 			s.t.Errorf("the rehearsal of the undo failed: %+v", trace.Failure)
 		}
 	}
-	testkit.FailOnError(s.t, s.runSteps(s.observeUndo(apply.ParseSteps(steps), since, choices)))
-
-	var object string
-	read := reverse.FindRemainingDifference(s.recorders[0].History(), s.listReversesNewestFirst())
-	_, err = s.service.RunReadOnly(s.t.Context(), "shop", relation.StoreResult(&object, read))
-	if err != nil || (object != s.differingObject && !s.mayDiffer) {
-		s.t.Errorf("the check after the undo found %q, %v", object, err)
-	}
-	return since
+	return since, s.runSteps(s.observeUndo(apply.ParseSteps(steps), since, choices))
 }
 
 func (s *shop) observeUndo(
@@ -316,72 +356,4 @@ func (s *shop) listUnreturnedKeys() []string {
 	}
 	const keysSQL = `SELECT string_agg(DISTINCT "table" || ' ' || key, ';') FROM (%s) shown`
 	return strings.Split(clustertest.QueryText(s.t, s.url, fmt.Sprintf(keysSQL, sql)), ";")
-}
-
-// describe returns the lines of pg_dump and the rows. They are sorted, because the order of columns may differ.
-func (s *shop) describe(databaseURL string) (lines []string) {
-	s.t.Helper()
-	version := clustertest.QueryText(s.t, databaseURL, "SELECT current_setting('server_version_num')::int / 10000")
-	var major int
-	_, err := fmt.Sscan(version, &major)
-	programs, findErr := clients.FindProgramsOrNewer(major)
-	testkit.FailOnError(s.t, cmp.Or(err, findErr))
-
-	dump, err := exec.CommandContext(s.t.Context(), programs.DumpPath,
-		"--schema-only", "-N", "dbbot_migrations", "-T", "schema_migrations", databaseURL).Output()
-	testkit.FailOnError(s.t, err)
-	for line := range strings.Lines(string(dump)) {
-		if !strings.HasPrefix(line, "--") && !strings.HasPrefix(line, `\`) {
-			lines = append(lines, strings.TrimRight(line, ",\n"))
-		}
-	}
-
-	const rowsSQL = `SELECT string_agg(c.oid::regclass || ' ' || unnested::text, E'\n') FROM pg_class c,
-		unnest(xpath('//r/text()', query_to_xml(format(
-			'SELECT (SELECT jsonb_object_agg(key, value::text) FROM json_each(to_json(t))) AS r FROM ONLY %s t',
-			c.oid::regclass), false, false, ''))) unnested
-		WHERE relkind = 'r' AND c.oid >= 16384 AND relname <> 'schema_migrations'
-			AND relnamespace::regnamespace::text <> 'dbbot_migrations'`
-	lines = append(lines, strings.Split(clustertest.QueryText(s.t, databaseURL, rowsSQL), "\n")...)
-	slices.Sort(lines)
-	return lines
-}
-
-// listTemporaryObjects omits the undo tables.
-func (s *shop) listTemporaryObjects() string {
-	s.t.Helper()
-	return clustertest.QueryText(s.t, s.url, `SELECT coalesce(string_agg(kind, ' ' ORDER BY kind), '') FROM (
-		SELECT 'trigger', tgname FROM pg_trigger UNION ALL SELECT 'function', proname FROM pg_proc
-		UNION ALL SELECT 'constraint', conname FROM pg_constraint UNION ALL SELECT 'type', typname FROM pg_type
-		UNION ALL SELECT 'index', relname FROM pg_class WHERE relkind = 'i'
-		UNION ALL SELECT 'column', attname FROM pg_attribute JOIN pg_class c ON c.oid = attrelid WHERE relkind = 'r'
-	) found (kind, name) WHERE name LIKE 'dbbot\_undo\_%' OR name LIKE 'dbbot\_replaced%'`)
-}
-
-func (s *shop) expectNoTemporaryObjects() {
-	s.t.Helper()
-	if found := s.listTemporaryObjects(); found != "" {
-		s.t.Errorf("temporary objects are left: %s", found)
-	}
-}
-
-func (s *shop) expectTwin() {
-	s.t.Helper()
-	for line, count := range s.compareWithTwin() {
-		s.t.Errorf("%+d compared with the twin: %s", count, line)
-	}
-}
-
-// compareWithTwin returns how much more often each differing line is in the database than in its twin.
-func (s *shop) compareWithTwin() map[string]int {
-	s.t.Helper()
-	counts := map[string]int{}
-	for _, line := range s.describe(s.url) {
-		counts[line]++
-	}
-	for _, line := range s.describe(s.twinURL) {
-		counts[line]--
-	}
-	maps.DeleteFunc(counts, func(_ string, count int) bool { return count == 0 })
-	return counts
 }

@@ -86,7 +86,7 @@ func (r *Reverse) chooseSources() {
 		switch {
 		case fits || !needsCopy(t):
 			r.Tables[i].Source = noSource
-		case t.allowsOwnTriggers:
+		case t.AllowsOwnTriggers:
 			r.Tables[i].Source = fromOwnTriggers
 		default:
 			r.Tables[i].Source = fromEarlyCopy

@@ -35,6 +35,9 @@ var randomChanges = []string{
 	"ALTER FUNCTION count_edit SET search_path = ''",
 	"GRANT EXECUTE ON FUNCTION is_staff TO visitor",
 	"ALTER TABLE orders ALTER placed_at SET DEFAULT '2026-01-01 09:00+00'",
+	"ALTER TABLE customers ALTER email TYPE varchar(80)",
+	"ALTER TABLE customers DROP is_blocked, ADD is_blocked text",
+	"DO $$ BEGIN EXECUTE 'UPDATE customers SET edited = 7 WHERE id = %[1]d'; END $$",
 }
 
 // randomWrites give the same result with and without the changes, once those are undone. So their values differ from
@@ -69,6 +72,14 @@ func drawFiles(random *rand.Rand, all []string) []string {
 	return files
 }
 
+// drawSize lets the tables of about every second seed count as large.
+func (s *shop) drawSize(random *rand.Rand) {
+	if random.IntN(2) == 0 {
+		s.t.Log("the tables count as large")
+		s.treatAllTablesAsLarge()
+	}
+}
+
 func runSeeds(t *testing.T, allCount uint64, test func(*testing.T, *rand.Rand)) {
 	t.Parallel()
 	seedCount := uint64(12)
@@ -93,10 +104,12 @@ func TestUndoAfterRandomChangesAndWritesEqualsTheTwin(t *testing.T) {
 		t.Logf("files: %q\nwrites: %s", files, writes)
 
 		s := newShop(t, "")
+		s.drawSize(random)
 		s.migrate(files...)
 		s.write(writes)
 		s.undo(nil)
 		s.expectTwin()
+		s.expectNoTemporaryObjects()
 	})
 }
 
@@ -144,6 +157,7 @@ func TestEachRowEndsAsInTheTwinOrIsNamed(t *testing.T) {
 	runSeeds(t, 200, func(t *testing.T, random *rand.Rand) {
 		files := drawFiles(random, conflictingChanges)
 		s := newShop(t, labelsSQL)
+		s.drawSize(random)
 		s.migrate(files...)
 
 		live := clustertest.Connect(t, s.url)
