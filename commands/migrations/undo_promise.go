@@ -171,11 +171,7 @@ func (m migrationPreview) describeUndo() string {
 
 	reverses := m.Rehearsal.Reverses.Reverses
 	caveat := answer.JoinNonEmpty(" ", describeLargeSaving(reverses), DescribeLossInCrash(m.server, "the Undo"))
-	switch {
-	case slices.ContainsFunc(reverses, func(r *reverse.Reverse) bool { return r.MayExceedRows }):
-		limit := reverse.FormatRowLimit() + " a statement."
-		return answer.JoinNonEmpty(" ", "Can be undone for a week, with the old values of up to "+limit, caveat)
-	case slices.ContainsFunc(reverses, func(r *reverse.Reverse) bool { return len(r.Tables) > 0 }):
+	if slices.ContainsFunc(reverses, func(r *reverse.Reverse) bool { return len(r.Tables) > 0 }) {
 		return answer.JoinNonEmpty(" ", "Can be undone for a week, with the old values.", caveat)
 	}
 	return "Can be undone for a week."

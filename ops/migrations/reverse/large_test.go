@@ -9,7 +9,9 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/reverse"
+	"github.com/dbbot/dbbot/ops/migrations/review"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -123,6 +125,7 @@ func TestTriggerThatCannotGoYetIsNoPartOfTheSchema(t *testing.T) {
 	_, err := s.readSince()
 	testkit.FailOnError(t, err)
 	s.expectNoDrift()
+	s.expectCompleteRehearsal()
 
 	// In a restored backup, another session may have the number of the file's session.
 	const attachSQL = `DO $$ BEGIN EXECUTE (SELECT format('CREATE TRIGGER restored AFTER UPDATE ON posts
@@ -158,6 +161,22 @@ func TestRowsThatBeginToMatchALargeTableAreSavedByTheTrigger(t *testing.T) {
 	s.undo(nil)
 	s.expectTwin()
 	s.expectNoTemporaryObjects()
+}
+
+func TestStatementThatOutgrowsItsPlanIsSavedByTheTrigger(t *testing.T) {
+	t.Parallel()
+	testkit.SkipIfShort(t)
+	s := newShop(t, "CREATE TABLE votes (id int PRIMARY KEY, points int)")
+	set := s.rehearse("UPDATE votes SET points = 0")
+	clustertest.Exec(t, s.url, "INSERT INTO votes SELECT n, n FROM generate_series(1, 100001) n")
+
+	if reason := s.apply(set); reason != "" {
+		t.Fatal(reason)
+	}
+	s.undo(nil)
+	if wrong := clustertest.QueryText(t, s.url, "SELECT count(*)::text FROM votes WHERE points <> id"); wrong != "0" {
+		t.Errorf("%s rows are wrong", wrong)
+	}
 }
 
 func TestHiddenRowsOfALargeTableGiveNoUndo(t *testing.T) {
@@ -257,6 +276,22 @@ func TestLaterValuesOfAChangedTypeAreCastOrNamed(t *testing.T) {
 				t.Errorf("rows = %s, want %s", rows, c.rows)
 			}
 		})
+	}
+}
+
+// expectCompleteRehearsal tries a further file.
+func (s *shop) expectCompleteRehearsal() {
+	s.t.Helper()
+	steps := apply.ParseSteps([]planner.Step{{Migration: planner.Migration{
+		Name: "999_next",
+		Up:   &planner.File{SQL: []byte("UPDATE posts SET body = '' WHERE id = 1")},
+	}}})
+
+	session := s.service.NewSession("shop")
+	defer session.Close()
+	trace := session.Rehearse(s.t.Context(), review.ToParsedSteps(steps), review.Merged)
+	if len(trace.Gaps) > 0 || trace.Failure != nil || trace.Reverses.Reverses[0] == nil {
+		s.t.Errorf("the rehearsal has %+v, %+v and %+v", trace.Gaps, trace.Failure, trace.Reverses.Obstacle)
 	}
 }
 

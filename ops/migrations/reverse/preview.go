@@ -65,17 +65,19 @@ func (r *Reverse) PreviewRows(
 	size := fix.NewSizeLimit(r.listSavedColumns())
 	for _, i := range r.SavedStatements {
 		found, err := previewStatement(ctx, database.Conn, settingsSQL, file.Script.Statements[i], endsAt, size)
+		write, _ := writes.findPlainWrite(i)
+		isLarge := func(t SavedTable) bool { return isOfTable(write, t.Name) && t.Bytes > r.getMaxCopiedBytes() }
 		switch {
 		case errors.Is(err, relation.ErrTooManyRows):
-			write, _ := writes.findPlainWrite(i)
 			r.stopSavingStatement(i)
 			r.LargeStatements = append(r.LargeStatements, i)
 			r.copyWhole(func(t SavedTable) bool { return isOfTable(write, t.Name) })
 			r.expectRows(write, estimateRows(ctx, database, settingsSQL, file.Script.Statements[i]))
 		case database.Conn.IsClosed():
 			return nil, err
-		case err != nil: // the statement may need an earlier one, and the proof judges a refusal
-			r.MayExceedRows = true
+		case err != nil && slices.ContainsFunc(r.Tables, isLarge): // it may need an earlier statement
+			r.stopSavingStatement(i)
+			r.copyWhole(isLarge)
 		}
 		r.SavedRows += found.AddSamples(samples, SampleRows)
 	}
@@ -178,10 +180,6 @@ func (r *Reverse) CheckTables(ctx context.Context, database connect.Reader, limi
 	for _, t := range r.Tables {
 		r.SavingTime += t.estimateReadingTime()
 	}
-
-	const minRowBytes = 32
-	mayBeLarge := func(t SavedTable) bool { return t.isSavedByStatement() && t.Bytes > relation.MaxRows*minRowBytes }
-	r.MayExceedRows = r.MayExceedRows && slices.ContainsFunc(r.Tables, mayBeLarge)
 	return r, r.estimateLargeTables(ctx, database, limits.Room)
 }
 

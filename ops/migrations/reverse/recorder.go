@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops/pg/connect"
 	"github.com/dbbot/dbbot/ops/pg/script"
 	"github.com/dbbot/dbbot/ops/pg/toolhistory"
+	"github.com/dbbot/dbbot/ops/rows/relation"
 	"github.com/dbbot/dbbot/ops/rows/saved"
 )
 
@@ -156,6 +157,9 @@ func (r *Recorder) BeforeStatement(
 		if _, isRefusal := errors.AsType[*ops.Error](err); err != nil && (!isRefusal || tx.PgConn().TxStatus() != 'T') {
 			return err // PostgreSQL would have refused the statement too
 		}
+		if errors.Is(err, relation.ErrTooManyRows) && r.prepareRepeatWithTriggers() {
+			return errRepeat
+		}
 		r.failure = err
 	}
 	r.isSaving = r.failure == nil
@@ -197,6 +201,15 @@ func (r *Recorder) prepareRepeat() bool {
 		r.useTriggersFor(isMissed)
 	}
 	r.failure = nil
+	return true
+}
+
+// prepareRepeatWithTriggers is for a statement that changes more rows than its plan could know.
+func (r *Recorder) prepareRepeatWithTriggers() (isPossible bool) {
+	if slices.ContainsFunc(r.Tables, func(t SavedTable) bool { return t.isSavedByStatement() && !t.AllowsOwnTriggers }) {
+		return false
+	}
+	r.useTriggersFor(SavedTable.isSavedByStatement)
 	return true
 }
 

@@ -57,11 +57,10 @@ type Reverse struct {
 	FirstDrop       int               // until this statement, all tables keep their columns and names
 
 	// The rehearsal sets these.
-	SavedRows     int           // that the saved statements would have changed then
-	MayExceedRows bool          // it could not count the rows that a statement changes in a large table
-	SavingTime    time.Duration // an estimate of what the saving adds to the transaction
-	Space         Space         `json:",omitzero"`
-	CopiedBytes   int64         `json:",omitempty"` // see Limits
+	SavedRows   int           // that the saved statements would have changed then
+	SavingTime  time.Duration // an estimate of what the saving adds to the transaction
+	Space       Space         `json:",omitzero"`
+	CopiedBytes int64         `json:",omitempty"` // see Limits
 
 	// LargeStatements change so many rows that the saver copies their tables. Only the review reads them.
 	LargeStatements []int `json:"-"`

@@ -14,7 +14,6 @@ import (
 	"github.com/dbbot/dbbot/ops/pg/connect"
 	"github.com/dbbot/dbbot/ops/pg/script"
 	"github.com/dbbot/dbbot/ops/rows/fix"
-	"github.com/dbbot/dbbot/ops/rows/relation"
 	"github.com/dbbot/dbbot/ops/rows/saved"
 )
 
@@ -190,9 +189,6 @@ func (r *Reverse) checkCopiedBytes(tables []SavedTable) error {
 	}
 	return nil
 }
-
-// FormatRowLimit says how many rows of one statement dbbot saves.
-func FormatRowLimit() string { return ops.GroupThousands(relation.MaxRows) + " rows" }
 
 // DescribeTables names the tables for a sentence.
 func DescribeTables(tables []SavedTable) string {

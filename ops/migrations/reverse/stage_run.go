@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgerrcode"
@@ -47,6 +48,9 @@ func (u *UndoObserver) Prepare(ctx context.Context, conn *pgx.Conn, run lockwait
 	if err != nil {
 		return err
 	}
+
+	ownPrefix := saved.NameTemporaryObject(u.reverse.UndoTable, "")
+	leftovers = ops.Filter(leftovers, func(sql string) bool { return strings.Contains(sql, ownPrefix) })
 
 	stages := u.staged.stages
 	if len(leftovers) > 0 {

@@ -76,6 +76,7 @@ func TestTemporaryColumnGoesWithItsSavedValues(t *testing.T) {
 		t.Fatalf("the killed undo returned %v, and left %q", err, s.listTemporaryObjects())
 	}
 
+	s.expectCompleteRehearsal()
 	testkit.FailOnError(t, s.service.DropExpiredUndoTables(t.Context(), "shop", time.Now().Add(saved.UndoTTL+time.Hour)))
 	s.expectNoTemporaryObjects()
 }
