@@ -1,5 +1,5 @@
-// Package prisma8test writes projects in the formats of Prisma 8, for tests that need no Node.js. The tests of
-// ops/migrations/apply also use projects that Prisma itself has written.
+// Package prisma8test writes projects in the formats of Prisma 8, for tests that need no Node.js. A CLI lets Prisma
+// itself write them.
 package prisma8test
 
 import (
@@ -104,4 +104,20 @@ func (p *Project) ReplaceInFile(name, old, replacement string) {
 		p.TB.Fatalf("want %q in %s: %v", old, name, err)
 	}
 	p.WriteFile(name, strings.ReplaceAll(string(text), old, replacement))
+}
+
+// SaveState returns a function that returns all files to their present state, as a revert of later commits does.
+func (p *Project) SaveState() (revert func()) {
+	p.TB.Helper()
+	saved := p.TB.TempDir()
+	dirs := []string{"migrations", "src"}
+	copyDirs := func(from, to string) {
+		for _, dir := range dirs {
+			testkit.FailOnError(p.TB, os.RemoveAll(filepath.Join(to, dir)))
+			testkit.FailOnError(p.TB, os.CopyFS(filepath.Join(to, dir), os.DirFS(filepath.Join(from, dir))))
+		}
+	}
+
+	copyDirs(p.Dir, saved)
+	return func() { copyDirs(saved, p.Dir) }
 }
