@@ -306,7 +306,7 @@ func (r *run) checkStartAndMoveRecordedSteps(ctx context.Context, steps []Prepar
 	}
 
 	first, set := steps[0].Step, planner.MigrationSet{Tool: current.Tool}
-	r.isPrisma8 = first.File().IsOfPrisma8
+	r.isPrisma8 = first.Migration.IsOfPrisma8()
 	if r.isPrisma8 { // the comparison checks that the tables still fit the format of the files
 		set = planner.MigrationSet{Tool: planner.Prisma8, Migrations: []planner.Migration{first.Migration}}
 		current.Tool = planner.Prisma8

@@ -164,6 +164,9 @@ func (s Status) buildDownSteps(applied []Migration, stepCount int) ([]Step, erro
 		}
 		steps = append(steps, step)
 	}
+	if s.Tool == Prisma8 {
+		return s.completePrisma8DownSteps(steps)
+	}
 	return steps, nil
 }
 

@@ -47,6 +47,9 @@ func (l *LaterError) Error() string { return "later migrations have run" }
 // WithReverses returns the status for undoing applied migrations with generated down files. The folder may lack these
 // migrations, or have another text. They replace the down files of the folder.
 func (s Status) WithReverses(reversed []Migration) Status {
+	if slices.ContainsFunc(reversed, Migration.IsOfPrisma8) {
+		s = s.withoutPrisma8Target()
+	}
 	s.reversed = reversed
 	if len(s.set.Migrations) == 0 && len(s.missingWithAccepted) == 0 { // an empty folder of Drizzle lacks nothing
 		s.missingWithAccepted = ops.Map(s.history.Rows, nameOfDrizzleRow)

@@ -61,6 +61,10 @@ type prisma8Migration struct {
 
 	contractJSON []byte // the snapshot of To; may be empty
 	profileHash  string // of the emitted contract; empty if the snapshot's counts
+
+	// Only WithPrisma8Undo sets these.
+	signatureBefore *Prisma8Signature
+	reverse         Operation
 }
 
 // hasPrisma8Migrations reports whether dir, which is relative to the folder, has migrations of Prisma 8.

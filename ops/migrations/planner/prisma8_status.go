@@ -170,11 +170,7 @@ func (s *Status) comparePrisma8Ledger() {
 		if row.Name == "" {
 			continue
 		}
-		m, found := s.findMigration(row.Name)
-		if i := slices.IndexFunc(s.set.Migrations, func(m Migration) bool { return m.Up.Sum == row.Hash }); i >= 0 {
-			m, found = s.set.Migrations[i], true
-		}
-
+		m, found := s.findMigrationOfLedger(row)
 		name := cmp.Or(m.Name, row.Name)
 		switch {
 		case hasRun[name]:
@@ -200,6 +196,14 @@ func (s *Status) comparePrisma8Ledger() {
 	}
 }
 
+// findMigrationOfLedger prefers the hash, because a migration may have a new name.
+func (s Status) findMigrationOfLedger(row Prisma8LedgerRow) (_ Migration, isFound bool) {
+	if m, isFound := ops.Find(s.set.Migrations, func(m Migration) bool { return m.Up.Sum == row.Hash }); isFound {
+		return m, true
+	}
+	return s.findMigration(row.Name)
+}
+
 func (s *Status) findPendingExtension() (spaceOrEmpty string) {
 	heads := s.set.prisma8.extensionHeads
 	for _, space := range slices.Sorted(maps.Keys(heads)) {
@@ -212,6 +216,15 @@ func (s *Status) findPendingExtension() (spaceOrEmpty string) {
 
 // checkPrisma8Policies adds a fault if the policies of the database may forbid a pending migration.
 func (s *Status) checkPrisma8Policies(text json.RawMessage) {
+	operations := slices.Concat(ops.Map(s.Pending, func(m Migration) []Operation { return m.Up.Operations })...)
+	if forbidden := findForbidden(text, "a pending migration", operations); forbidden != "" {
+		s.Faults = append(s.Faults, "Prisma's policies for this database forbid "+forbidden+". "+
+			"To let Prisma decide, run prisma db migrate yourself.")
+	}
+}
+
+// findForbidden returns what the policies in text forbid of the operations, or "". subject names their file.
+func findForbidden(text json.RawMessage, subject string, operations []Operation) string {
 	var policies struct {
 		Change         []string
 		DataProtection struct{ DataLoss, AccessWidening string }
@@ -219,29 +232,29 @@ func (s *Status) checkPrisma8Policies(text json.RawMessage) {
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.DisallowUnknownFields()
 
-	forbidden := ""
 	switch {
 	case len(text) == 0:
+		return ""
 	case decoder.Decode(&policies) != nil:
-		forbidden = "something that dbbot does not know"
+		return "something that dbbot does not know"
 	case policies.Change != nil && !slices.Contains(policies.Change, "migrate"):
-		forbidden = "migrations"
-	case strings.HasSuffix(policies.DataProtection.DataLoss, "forbidden") && s.hasPendingOperation(Operation.mayLoseData):
-		forbidden = "the loss of data, which a pending migration may cause"
-	case strings.HasSuffix(policies.DataProtection.AccessWidening, "forbidden") && s.hasPendingOperation(Operation.mayChangeAccess):
-		forbidden = "changes of access, which a pending migration may make"
+		return "migrations"
 	}
 
-	if forbidden != "" {
-		s.Faults = append(s.Faults, "Prisma's policies for this database forbid "+forbidden+". To let Prisma decide, run prisma db migrate yourself.")
+	forbidsLoss := strings.HasSuffix(policies.DataProtection.DataLoss, "forbidden")
+	if forbidsLoss && slices.ContainsFunc(operations, Operation.mayLoseData) {
+		return "the loss of data, which " + subject + " may cause"
 	}
+	forbidsAccess := strings.HasSuffix(policies.DataProtection.AccessWidening, "forbidden")
+	if forbidsAccess && slices.ContainsFunc(operations, Operation.mayChangeAccess) {
+		return "changes of access, which " + subject + " may make"
+	}
+	return ""
 }
 
-func (s *Status) hasPendingOperation(matches func(Operation) bool) bool {
-	return slices.ContainsFunc(s.Pending, func(m Migration) bool { return slices.ContainsFunc(m.Up.Operations, matches) })
-}
+const destructiveClass = "destructive"
 
-func (o Operation) mayLoseData() bool { return o.Class == "destructive" }
+func (o Operation) mayLoseData() bool { return o.Class == destructiveClass }
 
 var accessKeyword = lazyregexp.New(`(?i)\b(?:policy|row\s+level\s+security|grant|revoke|owner\s+to)\b`)
 

@@ -113,20 +113,30 @@ func (prisma8) CreateTableSQL(_, _ string) string {
 
 func (prisma8) StartCheck(s HistoryStep) HistoryStatement {
 	markerSQL := "SELECT FROM " + s.Migration.Prisma8Layout().marker + " WHERE space = 'app'"
-	if from := s.Migration.prisma8.From; from != emptyContract {
+	from := s.Migration.prisma8.From
+	if s.Down {
+		from = s.Migration.prisma8.To
+	}
+	if from != emptyContract {
 		return HistoryStatement{SQL: markerSQL + " AND core_hash = $1 FOR UPDATE", Args: []any{from}, Rows: OneRow}
 	}
 	return HistoryStatement{SQL: markerSQL + " AND core_hash <> $1", Args: []any{emptyContract}, Rows: NoRow}
 }
 
-// Start sets `lc_monetary`, because Prisma writes literals of the type money for that locale.
+// Prisma8SettingsSQL sets the locale for which Prisma writes literals of the type money.
+const Prisma8SettingsSQL = "SET LOCAL lc_monetary = 'C'"
+
 func (prisma8) Start(HistoryStep) []HistoryStatement {
-	return []HistoryStatement{{SQL: prisma8LockSQL}, {SQL: "SET LOCAL lc_monetary = 'C'"}}
+	return []HistoryStatement{{SQL: prisma8LockSQL}, {SQL: Prisma8SettingsSQL}}
 }
 
 // End stores no contract if earlier migrations have stored none, because the project then has
 // `ledgerContracts: false`. If no file gives the profile, it stays.
 func (prisma8) End(s HistoryStep) []HistoryStatement {
+	if s.Down {
+		return buildPrisma8UndoEnd(s.Migration)
+	}
+
 	m, layout := s.Migration.prisma8, s.Migration.Prisma8Layout()
 	const profileSQL = "nullif($2, ''), nullif($3, '')::jsonb ->> 'profileHash'"
 	return []HistoryStatement{

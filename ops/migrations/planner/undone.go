@@ -108,6 +108,7 @@ func (s Status) ListReapplied() (all []UndoneMigration) {
 		}
 
 		undone, isUndone := s.findLastUndo(m)
+		isUndone = isUndone && !s.history.Prisma8.isAppliedOnlyBefore(undone)
 		if isUndone && !slices.Contains(s.Edited, m.Name) && !s.IsAccepted(undone.FormatAcceptedName()) {
 			all = append(all, undone)
 		}
