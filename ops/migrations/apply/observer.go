@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/lockwait"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/pg/script"
@@ -25,6 +26,7 @@ type Observer interface {
 	FinishSaving(ctx context.Context, tx *pgx.Conn, resetSQL string) error
 
 	// BeforeStatement and AfterStatement surround each of the watched statements, between the two calls above.
+	// If Prisma 8 skips such a statement, BeforeStatement gets the zero value.
 	ListWatchedStatements() []int
 	BeforeStatement(ctx context.Context, tx *pgx.Conn, resetSQL string, index int, statement script.Statement) error
 	AfterStatement(ctx context.Context, tx *pgx.Conn) error
@@ -89,28 +91,61 @@ func (r *run) runObservedStep(ctx context.Context, stepIndex int, p PreparedStep
 
 // runObservedStatements is runStatements for all statements of a transaction.
 func (r *run) runObservedStatements(ctx context.Context, p PreparedStep, first, end int) (failed int, _ error) {
-	if p.Observer == nil || !p.Script.IsOnePlainTransaction() {
-		return r.runStatements(ctx, p, first, end)
+	runAll := func() (int, error) { return r.runWatchedStatements(ctx, p, first, end) }
+	if p.Step.File().IsOfPrisma8 {
+		runAll = func() (int, error) { return r.runOperations(ctx, p) }
+	}
+	if !p.savesValues() {
+		return runAll()
 	}
 
-	observe := func(statement int, save func(context.Context, *pgx.Conn, string) error) error {
-		return r.runWatched(ctx,
-			func() error { return save(ctx, r.conn, resetSettingsSQL+r.durableSettingsSQL()) },
-			func(activity string) { r.reportProgress(p, statement, "saving values: "+activity) })
-	}
-	if err := observe(first, p.Observer.BeginSaving); err != nil {
+	if err := r.observe(ctx, p, first, p.Observer.BeginSaving); err != nil {
 		return first, err
 	}
+	if failed, err := runAll(); err != nil {
+		return failed, err
+	}
+	return max(end-1, first), r.observe(ctx, p, end, p.Observer.FinishSaving)
+}
 
+func (p PreparedStep) savesValues() bool {
+	return p.Observer != nil && p.Script.IsOnePlainTransaction()
+}
+
+// listWatchedStatements returns those from first to before end.
+func (p PreparedStep) listWatchedStatements(first, end int) []int {
+	if !p.savesValues() {
+		return nil
+	}
+	return ops.Filter(p.Observer.ListWatchedStatements(), func(n int) bool { return first <= n && n < end })
+}
+
+func (r *run) observe(
+	ctx context.Context, p PreparedStep, statement int, save func(context.Context, *pgx.Conn, string) error,
+) error {
+	resetSQL := resetSettingsSQL + r.durableSettingsSQL()
+	if r.isPrisma8 {
+		resetSQL += "; " + planner.Prisma8SettingsSQL
+	}
+	return r.runWatched(ctx,
+		func() error { return save(ctx, r.conn, resetSQL) },
+		func(activity string) { r.reportProgress(p, statement, "saving values: "+activity) })
+}
+
+func (r *run) announceStatement(ctx context.Context, p PreparedStep, index int, statement script.Statement) error {
+	return r.observe(ctx, p, index, func(ctx context.Context, tx *pgx.Conn, resetSQL string) error {
+		return p.Observer.BeforeStatement(ctx, tx, resetSQL, index, statement)
+	})
+}
+
+// runWatchedStatements is runStatements with the observer's calls around the statements that it watches.
+func (r *run) runWatchedStatements(ctx context.Context, p PreparedStep, first, end int) (failed int, _ error) {
 	next := first
-	for _, n := range p.Observer.ListWatchedStatements() {
+	for _, n := range p.listWatchedStatements(first, end) {
 		if failed, err := r.runStatements(ctx, p, next, n); err != nil {
 			return failed, err
 		}
-		err := observe(n, func(ctx context.Context, tx *pgx.Conn, resetSQL string) error {
-			return p.Observer.BeforeStatement(ctx, tx, resetSQL, n, p.Script.Statements[n])
-		})
-		if err != nil {
+		if err := r.announceStatement(ctx, p, n, p.Script.Statements[n]); err != nil {
 			return n, err
 		}
 
@@ -122,9 +157,5 @@ func (r *run) runObservedStatements(ctx context.Context, p PreparedStep, first, 
 			return n, err
 		}
 	}
-
-	if failed, err := r.runStatements(ctx, p, next, end); err != nil {
-		return failed, err
-	}
-	return max(end-1, first), observe(end, p.Observer.FinishSaving)
+	return r.runStatements(ctx, p, next, end)
 }

@@ -39,10 +39,13 @@ func (r *run) runOperations(ctx context.Context, p PreparedStep) (failedStatemen
 		}
 		if isDone {
 			r.skippedOperations = append(r.skippedOperations, i)
+			if err := r.skipWatchedStatements(ctx, p, first, next); err != nil {
+				return first, err
+			}
 			continue
 		}
 
-		if failedStatement, err := r.runStatements(ctx, p, first, next); err != nil {
+		if failedStatement, err := r.runWatchedStatements(ctx, p, first, next); err != nil {
 			return failedStatement, err
 		}
 		check = func() error { return requireChecks(ctx, r.conn, operation.Postchecks) }
@@ -51,6 +54,19 @@ func (r *run) runOperations(ctx context.Context, p PreparedStep) (failedStatemen
 		}
 	}
 	return 0, nil
+}
+
+// skipWatchedStatements lets the observer copy the tables that later operations change.
+func (r *run) skipWatchedStatements(ctx context.Context, p PreparedStep, first, end int) error {
+	for _, n := range p.listWatchedStatements(first, end) {
+		if err := r.announceStatement(ctx, p, n, script.Statement{}); err != nil {
+			return err
+		}
+		if err := p.Observer.AfterStatement(ctx, r.conn); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // IsOperationDone reports whether Prisma would skip an operation. conn must be in a transaction.
@@ -117,6 +133,23 @@ func (c *Conn) CheckCanRecordPrisma8(ctx context.Context, layout planner.Prisma8
 		return c.ExplainReadError(err)
 	case missingRight != "":
 		return c.deniedError("write Prisma's history in the schema "+schema, missingRight)
+	}
+	return nil
+}
+
+// CheckCanUndoPrisma8 returns an *ops.Error if the role may not take a migration out of the history of Prisma 8.
+func (c *Conn) CheckCanUndoPrisma8(ctx context.Context, layout planner.Prisma8Layout) error {
+	const isDeniedSQL = `SELECT EXISTS (SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+		WHERE nspname = $1::text AND nspname || '.' || relname IN ($1 || '.ledger', $2)
+			AND NOT has_table_privilege(c.oid, 'DELETE'))`
+
+	var isDenied bool
+	err := c.Reader().QueryRow(ctx, isDeniedSQL, layout.Schema, layout.SignatureTable()).Scan(&isDenied)
+	if err != nil {
+		return c.ExplainReadError(err)
+	}
+	if isDenied {
+		return c.deniedError("delete from Prisma's history", "DELETE ON ALL TABLES IN SCHEMA "+layout.Schema)
 	}
 	return nil
 }

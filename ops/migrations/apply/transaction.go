@@ -71,12 +71,7 @@ func (r *run) tryTransaction(
 		return Failure{Statement: order.failedStatement}, false, err
 	}
 
-	if p.Step.File().IsOfPrisma8 {
-		f.Statement, err = r.runOperations(ctx, p)
-	} else {
-		f.Statement, err = r.runObservedStatements(ctx, p, 0, len(p.Script.Statements))
-	}
-	if err != nil {
+	if f.Statement, err = r.runObservedStatements(ctx, p, 0, len(p.Script.Statements)); err != nil {
 		order.rememberFailedStatement(p, f.Statement)
 		return f, false, err
 	}
