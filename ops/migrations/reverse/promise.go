@@ -94,6 +94,7 @@ func (r *Recorder) checkResult(after Reading) error {
 	schema := sqltree.QuoteIdentifier(r.history.Schema)
 	sequence := sqltree.QuoteIdentifier(r.history.Name + "_id_seq")
 	historyKeys := []string{"SCHEMA " + schema, "SEQUENCE " + schema + "." + sequence}
+	historyKeys = append(historyKeys, r.listPrisma8Keys()...)
 	for _, key := range listChangedKeys(r.before, after) {
 		_, isExpected := r.After[key]
 		isUnread := r.before.isSkipped(after, key) || after.isSkipped(r.before, key)

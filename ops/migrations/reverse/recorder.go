@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/pg/connect"
 	"github.com/dbbot/dbbot/ops/pg/script"
 	"github.com/dbbot/dbbot/ops/pg/toolhistory"
@@ -42,6 +43,8 @@ var errRepeat = errors.New("a statement has changed rows that were not saved")
 // Recorder follows one file through the real run, as an apply.Observer. Its failures stop the file only after Promise.
 type Recorder struct {
 	saver
+	Prisma8 *planner.Prisma8Undo // gets the signature from before the file; nil for other tools
+
 	history toolhistory.TableName
 	store   func(context.Context) error // nil unless the undo was promised
 
@@ -102,6 +105,9 @@ func (r *Recorder) BeforeFile(ctx context.Context, conn *pgx.Conn, history toolh
 	if r.before, r.failure = r.readUnlockedSums(ctx, conn); r.failure == nil {
 		r.failure = explainDifference(r.findDifference(r.before, r.Before, nil))
 	}
+	if r.failure == nil {
+		r.failure = r.readPrisma8Signature(ctx, conn)
+	}
 	if r.failure == nil && len(r.Rules) > 0 { // BeginSaving renews it, if the file is one transaction
 		r.failure = conn.QueryRow(ctx, connect.MarkOwnQuery("SELECT "+saved.SnapshotSQL)).Scan(&r.Snapshot)
 	}
@@ -151,7 +157,7 @@ func (r *Recorder) BeforeStatement(
 		}
 	}
 
-	if r.failure == nil && slices.Contains(r.SavedStatements, index) {
+	if r.failure == nil && slices.Contains(r.SavedStatements, index) && statement.Node != nil {
 		err := r.saveStatement(ctx, tx, statement)
 		if _, isRefusal := errors.AsType[*ops.Error](err); err != nil && (!isRefusal || tx.PgConn().TxStatus() != 'T') {
 			return err // PostgreSQL would have refused the statement too

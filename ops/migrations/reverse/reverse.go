@@ -98,6 +98,8 @@ type File struct {
 	HasDownFile     bool     // it gets no reverse, but the copy must get past it
 	IsLast          bool     // nothing has changed the copy since the file
 	IsSampled       bool     // the proof lacks rows, so the file may write tables that it does not write there
+
+	SkippedStatements []int // Prisma 8 has found their operations done; see SetScript
 }
 
 // Set has the reverses of a run's files. An undo goes newest first, so no file before an obstacle has one.

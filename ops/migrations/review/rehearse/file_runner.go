@@ -195,6 +195,7 @@ func (f *fileRunner) runInTransaction(ctx context.Context, s lint.ParsedStep) (f
 		isSkipped, err := operations.isSkipped(ctx, f.conn, statement)
 		if isSkipped {
 			f.addStatement(Statement{Traced: true})
+			f.observer.addSkippedStatement(n)
 		} else if err == nil {
 			err = f.runTraced(ctx, statement)
 		}

@@ -106,7 +106,7 @@ func (r *reverseProof) prove(ctx context.Context) (reverse.Set, error) {
 
 func (r *reverseProof) getFile(step int) reverse.File {
 	file := r.job.reversedFiles[step]
-	file.Script = r.job.steps[step].Script // see compareWithoutRowChanges
+	file.SetScript(r.job.steps[step].Script) // see compareWithoutRowChanges
 	file.IsSampled = r.isSampled
 	return file
 }

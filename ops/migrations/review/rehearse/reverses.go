@@ -88,6 +88,13 @@ func (f *fileObserver) addReading(step int, reading reverse.Reading) {
 	}
 }
 
+// addSkippedStatement notes a statement of the current file that has not run.
+func (f *fileObserver) addSkippedStatement(index int) {
+	if f != nil && f.current != nil {
+		f.current.SkippedStatements = append(f.current.SkippedStatements, index)
+	}
+}
+
 // queueLocks notes the locks of a transaction before its commit.
 func (f *fileObserver) queueLocks(batch *pgx.Batch) {
 	if f == nil || f.current == nil {
@@ -119,7 +126,7 @@ func (t *trial) prepareReverses(ctx context.Context, o *fileObserver) {
 
 	for step := last; step >= o.first && (set.Obstacle == nil || step > set.Obstacle.Step); step-- {
 		file := &o.files[step]
-		file.Script = t.steps[step].Script
+		file.SetScript(t.steps[step].Script)
 		file.IsLast = step == last
 
 		prepared, err := t.prepareReverse(ctx, *file)
