@@ -82,7 +82,7 @@ func (t Tools) readDatabaseMigrationsAfterMerge(
 	}
 	s.Status = s.seen.compare(files.Set, history)
 	s.RecordedSteps = history.RecordedSteps
-	if s.Status.UnknownReason != nil {
+	if s.Status.UnknownReason != nil && !wanted.usesReverses { // an undo may need only the history
 		return s, s.Status.UnknownReason
 	}
 	return s, nil

@@ -248,12 +248,7 @@ func (s storedReverses) listReverses(steps []planner.Step) (history planner.Hist
 
 func buildReversedMigration(file reverse.StoredFile, choices reverse.Choices) planner.Migration {
 	shownSQL := file.Reverse.Mask(wording.MaskDefinition).FormatSQL(choices)
-	return planner.Migration{
-		Name:    file.Name,
-		Version: file.Version,
-		Up:      &planner.File{Path: file.Path, Sum: file.Sum},
-		Down:    planner.NewGeneratedFile(file.Name, file.Reverse.FormatSQL(choices), shownSQL),
-	}
+	return file.ToMigration(planner.NewGeneratedFile(file.Name, file.Reverse.FormatSQL(choices), shownSQL))
 }
 
 // addStoredReverses returns the folder as the approved plan has seen it, with its generated files.

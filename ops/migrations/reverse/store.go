@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/pg/toolhistory"
 	"github.com/dbbot/dbbot/ops/rows/saved"
 	"github.com/dbbot/dbbot/ops/rules/task"
@@ -52,6 +53,17 @@ type StoredFile struct {
 	Version         uint64
 	Step            int // of the run
 	Reverse         *Reverse
+
+	Prisma8 *planner.Prisma8Undo `json:",omitempty"` // nil for other tools
+}
+
+// ToMigration returns the migration that a file with the reverse undoes.
+func (s StoredFile) ToMigration(down *planner.File) planner.Migration {
+	m := planner.Migration{Name: s.Name, Version: s.Version, Up: &planner.File{Path: s.Path, Sum: s.Sum}, Down: down}
+	if s.Prisma8 == nil {
+		return m
+	}
+	return m.WithPrisma8Undo(*s.Prisma8, s.Reverse.ToPrisma8Operation())
 }
 
 func buildRunKey(database string, request int64) string { return fmt.Sprint(database, " ", request) }

@@ -110,8 +110,8 @@ func (s *session) RunReadOnly(ctx context.Context, read relation.TxFunc) (server
 func (s *session) ReadFacts(ctx context.Context, names []string, steps []lint.ParsedStep) (facts schema.Facts, err error) {
 	err = s.use(ctx, func(c *apply.Conn) error {
 		err := c.CheckCanMigrate(ctx)
-		if err == nil && len(steps) > 0 && steps[0].Step.File().IsOfPrisma8 {
-			err = c.CheckCanRecordPrisma8(ctx, steps[0].Step.Migration.Prisma8Layout())
+		if err == nil && len(steps) > 0 {
+			err = checkCanRecordStep(ctx, c, steps[0].Step)
 		}
 		if err == nil {
 			facts, err = s.facts.ReadPlanFacts(ctx, names, steps)
@@ -140,9 +140,12 @@ func (s *session) Rehearse(ctx context.Context, steps []lint.ParsedStep, origin 
 	if skipped := trace.Gaps.Find(gap.Skipped); protectsLiveServer && skipped != nil {
 		skipped.Next = gap.New(gap.Unmerged)
 	}
+	if options.PreparesReverses {
+		trace.Reverses = s.omitRefusedReverses(ctx, trace.Reverses, steps[0].Step.Migration)
+	}
 	return trace
 }
 
 func canBeReversed(steps []lint.ParsedStep) bool {
-	return len(steps) > 0 && !steps[0].Step.Down && !steps[0].Step.File().IsOfPrisma8
+	return len(steps) > 0 && !steps[0].Step.Down
 }
