@@ -113,8 +113,6 @@ func findUndoObstacle(steps []apply.PreparedStep, set reverse.Set) (name, reason
 	for i, s := range slices.Backward(steps) {
 		switch {
 		case s.Step.Migration.IsReversible() || (i < len(set.Reverses) && set.Reverses[i] != nil):
-		case s.Step.File().IsOfPrisma8:
-			return s.Step.Migration.Name, "dbbot writes no reverse for Prisma 8."
 		case set.Obstacle != nil && set.Obstacle.Step < len(steps):
 			return steps[set.Obstacle.Step].Step.Migration.Name, set.Obstacle.Reason
 		default:

@@ -52,6 +52,7 @@ func (t Tools) beginUndoRecording(
 			continue
 		}
 		steps[i].Observer = recorder
+		recorder.Prisma8 = steps[i].Step.Migration.NewPrisma8Undo()
 		if u.isPromised {
 			recorder.Promise(func(ctx context.Context) error {
 				run, _ := u.buildRun(i + 1)
@@ -74,6 +75,7 @@ func (u undoRecording) buildRun(stepCount int) (run reverse.Run, failures []erro
 		m := u.steps[i].Step.Migration
 		file := reverse.StoredFile{Name: m.Name, Path: m.Up.Path, Sum: m.Up.Sum, Version: m.Version, Step: i}
 		file.Reverse = recorder.Reverse
+		file.Prisma8 = recorder.Prisma8
 		run.History = recorder.History()
 		switch _, err := recorder.Result(); {
 		case err == nil:
@@ -89,7 +91,7 @@ func (u undoRecording) buildRun(stepCount int) (run reverse.Run, failures []erro
 	}
 
 	run.IrreversibleFile, run.Reason = findUndoObstacle(u.steps[:stepCount], kept)
-	run.LacksRehearsal = kept.Obstacle == nil && !u.steps[0].Step.File().IsOfPrisma8
+	run.LacksRehearsal = kept.Obstacle == nil
 	return run, failures
 }
 
