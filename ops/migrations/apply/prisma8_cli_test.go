@@ -63,7 +63,8 @@ func TestPrisma8FinalSignedDatabaseKeepsOlderFolderUntilFirstMigration(t *testin
 
 func expectOlderFolderUntilFirstMigration(t *testing.T, version string) {
 	t.Parallel()
-	p, database := prisma8test.NewCLI(t, version), clustertest.NewDatabase(t)
+	p := prisma8test.NewCLI(t, version)
+	database := clustertest.NewDatabase(t)
 	older := fileContents{"1_init/migration.sql": `CREATE TABLE "Customer" (id serial PRIMARY KEY);`}
 	mustMigratePrisma8(t, database, 1, writeFolder(t, planner.Prisma, older))
 	p.PlanMigration("init", "")
