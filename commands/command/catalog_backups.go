@@ -201,6 +201,9 @@ const CopiedTablesArg = "tables"
 // ReplacedCopyArg names a backup whose copy makes room for the new one.
 const ReplacedCopyArg = "replace"
 
+// LaterMigrationArg names the request of a migration that has run after the point of a copy.
+const LaterMigrationArg = "request"
+
 var RewindLookInfo = declare(CommandInfo{
 	Path:       "restore copy",
 	Chapter:    "Back in time",
@@ -216,5 +219,6 @@ var RewindLookInfo = declare(CommandInfo{
 		{Name: "database", Kind: DatabaseArg, Hint: "whose data"},
 		{Name: CopiedTablesArg, Kind: NamedArg, Optional: true, Hint: "only the rows of these tables from a backup, with commas between them"},
 		{Name: ReplacedCopyArg, Kind: NamedArg, Optional: true, Hint: "first delete the copy of this backup"},
+		{Name: LaterMigrationArg, Kind: NamedArg, Optional: true, Hint: "first offer what its migrations changed"},
 	},
 })

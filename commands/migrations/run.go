@@ -102,6 +102,7 @@ func (m migrationChange) planAndRehearseMigration(ctx context.Context, wanted wa
 	if err != nil {
 		return command.PlannedChange[MigrationPlan]{}, err
 	}
+	m.tools.saveSchemaReverses(ctx, a, plan)
 
 	p := a.proposal
 	view := render.BuildPlan(p)
@@ -220,6 +221,7 @@ func (m migrationChange) createRecoveryPointAndMigrate(
 		view.AddResults(m.tools.listRowResults(ctx, undo, len(report.FinishedSteps))...)
 		m.tools.noteUndoneFiles(ctx, &view, request, plan)
 	} else {
+		recoveryPoint = recoveryPoint.PrecedeMigration(request.ID)
 		m.tools.offerUndo(ctx, &view, recording, report)
 		m.tools.offerRequestWithoutUndo(&view, recording, len(report.FinishedSteps), err)
 	}
@@ -227,7 +229,7 @@ func (m migrationChange) createRecoveryPointAndMigrate(
 	case err != nil:
 		view.AddSections(m.tools.migrationRepairSection(ctx, plan.Alias))
 	case !plan.Steps[0].Down:
-		m.tools.addWaitingReleases(ctx, &view, request.Target)
+		return m.tools.addPointAndReleases(ctx, view, request.Target, recoveryPoint), nil
 	case plan.KeepsHistory:
 		view.Title = "Values returned"
 	default:
@@ -238,7 +240,7 @@ func (m migrationChange) createRecoveryPointAndMigrate(
 	if changedNothing { // so nobody should replace the live data
 		return view, err
 	}
-	return recoveryPoint.AddSection(view, plan.Alias), err
+	return m.tools.addPointOfRun(ctx, view, plan, steps, recoveryPoint), err
 }
 
 // buildRunView says what a run has done, without what people can do next.
@@ -312,6 +314,9 @@ func (m migrationChange) endAndInspectOrphanedRun(
 	}
 	if result.Outcome != apply.NoStepDone {
 		point := m.tools.NewPointTaker().FindPoint(ctx, request, plan.Alias, plan.getRecovery())
+		if !plan.Steps[0].Down {
+			point = point.PrecedeMigration(request.ID)
+		}
 		view = point.AddSection(view, plan.Alias)
 	}
 	var rowResults []*answer.Section

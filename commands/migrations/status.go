@@ -283,7 +283,7 @@ func (t Tools) offerUndoOfLastMigration(ctx context.Context, d DatabaseMigration
 	}
 	steps, err := stored.addToStatus(d.Status).PlanDown(1)
 	if err != nil {
-		return answer.View{}, stored.explainMissingReverse(err, d.Status)
+		return answer.View{}, t.explainMissingReverse(ctx, err, stored, d.Status, 0)
 	}
 
 	name := steps[0].Migration.Name

@@ -93,7 +93,7 @@ func (t Tools) chooseUndoSteps(
 		err = m.offerWaysPastLaterFiles(err, blocked, wanted)
 	}
 	if err != nil {
-		return nil, stored.explainMissingReverse(err, m.Status)
+		return nil, t.explainMissingReverse(ctx, err, stored, m.Status, wanted.undoneRequest)
 	}
 
 	history, reverses := stored.listReverses(steps)
@@ -171,6 +171,8 @@ func (t Tools) findStartOfRun(ctx context.Context, wanted wantedSteps) (string, 
 		return "", &ops.Error{
 			Message: request.ID.String() + " is older than a week, so it has no Undo any more.",
 			Hint:    "Merge a file that corrects it. If it has a down file, use /db migrate down.",
+
+			Suggestions: t.findPointBefore(ctx, request).SuggestCopy(plan.Alias),
 		}
 	}
 	return plan.From, nil
@@ -217,21 +219,6 @@ func newUnreadReversesError(cause error) error {
 		Message: "dbbot could not read the stored reverses.",
 		Hint:    "Try again in a moment.",
 		Cause:   fmt.Errorf("%w: %w", ops.ErrUnavailable, cause),
-	}
-}
-
-// explainMissingReverse adds why dbbot has kept no reverse of a file that lacks a down file.
-func (s storedReverses) explainMissingReverse(err error, status planner.Status) error {
-	name := planner.FindIrreversibleName(err)
-	step, _ := ops.Find(status.ListLastUpSteps(), func(step planner.RecordedStep) bool { return step.Name == name })
-	run, _ := ops.Find(s, func(run reverse.Run) bool { return run.Request == step.Request })
-	if name == "" || run.IrreversibleFile != name || run.LacksRehearsal {
-		return err
-	}
-	return &ops.Error{
-		Message: answer.ShortName(name) + " cannot be undone. " + run.Reason,
-		Hint:    "Merge a file that corrects it. If values are lost, /db restore gets them from a backup.",
-		Cause:   err,
 	}
 }
 

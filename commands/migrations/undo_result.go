@@ -117,6 +117,7 @@ func (t Tools) offerUndo(ctx context.Context, outcome *answer.View, recording un
 		err = nil
 	}
 	addUndoOffer(outcome, request, len(report.FinishedSteps), len(recording.steps), run, err)
+	t.offerSchemaFile(ctx, outcome, request, len(report.FinishedSteps), run)
 }
 
 // logUndoError logs an error of which the request's result has at most the message. err may be nil.
@@ -251,6 +252,7 @@ func (t Tools) offerUndoOfOrphanedRun(
 		return
 	}
 	addUndoOffer(outcome, request, finished, len(plan.Steps), run, nil)
+	t.offerSchemaFile(ctx, outcome, request, finished, run)
 }
 
 // readOrphanedRun returns the stored reverses. Without them, only a run whose files all have down files can be undone.

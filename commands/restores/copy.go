@@ -37,6 +37,12 @@ func copyPlanTitle(target ops.Target) string {
 const deletedAfterDayText = "dbbot deletes the copy after a day."
 
 func (t Tools) planTemporaryCopy(ctx context.Context, wanted wantedCopy) (command.PlannedChange[rewindPlan], error) {
+	migration, err := t.readLaterMigration(ctx, wanted.Target.Database, wanted.typedRequest)
+	if err != nil {
+		return command.PlannedChange[rewindPlan]{}, err
+	}
+	wanted.migration = migration
+
 	hasStore := t.Databases[wanted.Target.Database].FindBackups() != nil
 	if t.meansDbbotBackup(wanted.wantedPoint) || hasStore && wanted.tables != nil {
 		return t.planTemporaryCopyOfBackup(ctx, wanted)
@@ -67,6 +73,7 @@ func (t Tools) planTemporaryCopy(ctx context.Context, wanted wantedCopy) (comman
 		Plan: rewindPlan{
 			Alias: wanted.Target.Database, Service: past.Service, Place: past.Scope, Point: point,
 			CanPutBack: past.NoRestoreReason == "",
+			Migration:  wanted.migration,
 		},
 		View: view.WithShortTitle(copyPlanTitle(wanted.Target)), DatabaseIdentity: providerIdentity(past),
 	}, nil
@@ -85,7 +92,7 @@ func (t Tools) planTemporaryCopyOfBackup(ctx context.Context, wanted wantedCopy)
 		return command.PlannedChange[rewindPlan]{}, err
 	}
 	if i := slices.IndexFunc(copies, func(l restore.RetainedDatabase) bool { return l.Name == copyName }); i >= 0 {
-		return command.PlannedChange[rewindPlan]{}, t.existingCopyError(ctx, b, copies[i])
+		return command.PlannedChange[rewindPlan]{}, t.existingCopyError(ctx, b, copies[i], wanted.migration)
 	}
 	replacement, err := t.planCopyReplacement(ctx, wanted, copies)
 	if err != nil {
@@ -115,6 +122,7 @@ func (t Tools) planTemporaryCopyOfBackup(ctx context.Context, wanted wantedCopy)
 		Plan: rewindPlan{
 			Alias: wanted.Target.Database, Point: restorepoint.Point{At: b.Started.UTC()}, RestorePlan: &planned.Plan,
 			IsOnOtherServer: planned.Plan.SystemID != b.Server.SystemID, ReplacedCopy: replacement.deleted.Name,
+			Migration: wanted.migration,
 		},
 		View: planned.View, DatabaseIdentity: planned.DatabaseIdentity,
 	}, nil
@@ -125,8 +133,11 @@ func formatCopyName(id backup.ID) string {
 }
 
 // existingCopyError has the findings and the buttons of the copy's card, as they are now.
-func (t Tools) existingCopyError(ctx context.Context, b backup.Backup, existing restore.RetainedDatabase) error {
+func (t Tools) existingCopyError(
+	ctx context.Context, b backup.Backup, existing restore.RetainedDatabase, migration laterMigration,
+) error {
 	plan := rewindPlan{Alias: b.Database, Point: restorepoint.Point{At: b.Started}, RestorePlan: &RestorePlan{ID: b.ID}}
+	plan.Migration = migration
 	compared := t.compareWithCopy(ctx, plan, existing.Name, nil, func(string, int64, int64) {})
 	compared.rowCounts = restore.DataLoss{}
 
@@ -232,6 +243,7 @@ func (t Tools) FindTemporaryCopy(ctx context.Context, database, copyName string)
 func parseCopyRequest(v command.Values) (wantedCopy, ops.Target, error) {
 	point, target, err := parseUnambiguousPoint(v)
 	wanted := wantedCopy{wantedPoint: point, replaced: v.Word(command.ReplacedCopyArg)}
+	wanted.typedRequest = v.Word(command.LaterMigrationArg)
 	for name := range strings.FieldsFuncSeq(v.Word(command.CopiedTablesArg), func(r rune) bool { return r == ',' }) {
 		wanted.tables = append(wanted.tables, strings.TrimSpace(strings.ReplaceAll(name, `"`, "")))
 	}
@@ -242,4 +254,7 @@ type wantedCopy struct {
 	wantedPoint
 	tables   []string
 	replaced string // a backup or its copy, as typed; may be empty
+
+	typedRequest string         // may be empty
+	migration    laterMigration // of that request
 }

@@ -43,6 +43,9 @@ func listButtons(p rewindPlan, copyName string, compared copyComparison) []answe
 // chooseButtons takes the button that replaces the whole database, if there is one.
 func (c copyComparison) chooseButtons(replace []answer.Button) []answer.Button {
 	differences := []answer.Button{c.missing.NewDifferencesButton()}
+	if repair := c.findRepair(); repair.line != nil {
+		return slices.Concat(repair.buttons, differences)
+	}
 	earlier := slices.Clone(c.earlierButtons)
 	rows := []answer.Button{c.chooseRowButton()}
 

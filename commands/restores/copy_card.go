@@ -29,6 +29,7 @@ const (
 type copyComparison struct {
 	rowCounts restore.DataLoss
 	missing   comparedCopy
+	migration laterMigration
 
 	isCompared    bool  // missing is complete
 	comparisonErr error // why it is not; nil if dbbot has not tried
@@ -51,7 +52,10 @@ func (t Tools) compareWithCopy(
 
 	compared.comparisonErr = t.addLosses(ctx, &compared, p.Alias, copyName)
 	compared.missing.MissingRows = compared.missing.PreferNamedTables(t.listNamedTables(ctx, p))
-	t.addEarlierData(ctx, &compared, p)
+	compared.migration = p.Migration
+	if compared.findRepair().line == nil { // otherwise the person wants just this copy
+		t.addEarlierData(ctx, &compared, p)
+	}
 	return compared
 }
 
@@ -146,9 +150,9 @@ func (c copyComparison) withoutRowCounts() copyComparison {
 	return c
 }
 
-// describeTables begins with the missing rows.
+// describeTables begins with the changes of a named migration, and then the missing rows.
 func (c copyComparison) describeTables() []answer.Text {
-	var lines []answer.Text
+	lines := answer.NonEmptyTexts(c.findRepair().line)
 	switch {
 	case len(c.createDatabase) > 0:
 		return []answer.Text{answer.PlainText("The live database no longer exists.")}

@@ -289,7 +289,7 @@ func (d differencesView) addColumns(short *answer.View, table fromcopy.Differing
 				"To get them back, first widen the type with a migration. Then restore the column."
 			line = answer.Textf(text, line, answer.LiteralName(narrowed.OldType), answer.LiteralName(narrowed.NewType))
 		}
-		return differenceEntry{line: line, buttons: []answer.Button{d.newColumnButton(table, column.Name)}}
+		return differenceEntry{line: line, buttons: []answer.Button{newColumnsButton(d.CopyOf, table, column.Name)}}
 	})
 	d.addPage(short, entries, "columns")
 
@@ -298,12 +298,16 @@ func (d differencesView) addColumns(short *answer.View, table fromcopy.Differing
 	short.Notes = append(short.Notes, answer.Textf(text, answer.LiteralSpan(line+command.ConditionPlaceholder)))
 }
 
-func (d differencesView) newColumnButton(table fromcopy.DifferingTable, column string) answer.Button {
-	name := answer.ShortName(column)
+func newColumnsButton(of command.CopyOf, table fromcopy.DifferingTable, columns ...string) answer.Button {
+	name := answer.ShortName(columns[0])
 	effect := name + " gets its values from the copy. That overwrites its later edits too. Other columns do not change."
+	if len(columns) > 1 {
+		name = ops.FormatCount(len(columns), "column")
+		effect = answer.JoinFewNames(columns) + " get their values from the copy. That overwrites later edits too."
+	}
 	return answer.Button{
 		Name:    "Restore " + name,
-		Call:    d.ColumnsCall(table.NameInCopy(), column),
+		Call:    of.ColumnsCall(table.NameInCopy(), columns...),
 		Confirm: command.NewRequestConfirm("Restore the old values?", effect),
 	}
 }

@@ -47,6 +47,8 @@ type rewindPlan struct {
 
 	IsOnOtherServer bool   `json:"elsewhere,omitempty"` // for a copy of a backup: it is not on the backup's server
 	ReplacedCopy    string `json:"replaces,omitempty"`  // for a copy of a backup: the copy that is deleted first
+
+	Migration laterMigration `json:"migration,omitzero"` // for a copy
 }
 
 func describeRewindDifference(was, is rewindPlan) string {

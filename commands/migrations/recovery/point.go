@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"strconv"
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -22,6 +23,50 @@ type Point struct {
 	Taken        backup.Backup // zero without a backup
 	restorePoint restorepoint.Point
 	past         restorepoint.History // the provider's restore points; Service is empty if there is no restore point
+
+	migration approval.RequestID // the copy's card leads to what it has changed; may be 0
+}
+
+// PrecedeMigration returns the point as that of a request that has applied migrations.
+func (p Point) PrecedeMigration(request approval.RequestID) Point {
+	p.migration = request
+	return p
+}
+
+// Exists reports whether there is a backup or a restore point.
+func (p Point) Exists() bool { return p.Taken.ID != "" || p.past.Service != "" }
+
+// formatArg returns the point as a command names it.
+func (p Point) formatArg() string {
+	if p.past.Service == "" {
+		return string(p.Taken.ID)
+	}
+	return cmp.Or(p.restorePoint.Name, answer.FormatExactTime(p.restorePoint.At))
+}
+
+// SuggestCopy returns the button that restores the point to a copy, or none if that is impossible.
+func (p Point) SuggestCopy(alias string) []ops.Suggestion {
+	if !p.Exists() || p.past.NoCopyReason != "" {
+		return nil
+	}
+	call := command.RewindLookInfo.Call(p.formatArg(), alias)
+	if p.migration != 0 {
+		call.Args[command.LaterMigrationArg] = strconv.FormatInt(int64(p.migration), 10)
+	}
+	return []ops.Suggestion{{Name: command.ViewPastDataButtonName, Call: call}}
+}
+
+// DescribeAsBeforeUndo returns notes for the result of an undo whose button uses an earlier point.
+func (p Point) DescribeAsBeforeUndo() (notes []answer.Text) {
+	if p.Taken.ID != "" {
+		id := backups.LiteralBackupID(p.Taken.ID)
+		notes = append(notes, answer.Textf("Backup from before this undo: %v%s", id, p.describeMissingTest()))
+	}
+	if p.past.Service != "" {
+		point := backups.DescribePoint(p.restorePoint)
+		notes = append(notes, answer.Textf("Restore point from before this undo: %v", point))
+	}
+	return notes
 }
 
 // CreatePoint creates the backup and the restore point of the plan. If that fails, the change must not run, and the
@@ -108,10 +153,8 @@ func (p Point) AddSection(view answer.View, alias string) answer.View {
 		Severity: ops.OK,
 		Summary:  answer.Textf("the backup %v%s", backups.LiteralBackupID(p.Taken.ID), p.describeMissingTest()),
 	}
-	point := string(p.Taken.ID)
 	switch {
 	case p.past.Service != "":
-		point = cmp.Or(p.restorePoint.Name, answer.FormatExactTime(p.restorePoint.At))
 		section.Summary = append(backups.DescribePoint(p.restorePoint), answer.Span{Text: ", at " + p.past.Service})
 		if !p.restorePoint.ExpiresAt.IsZero() {
 			expiry := answer.MomentSpan(p.restorePoint.ExpiresAt)
@@ -120,11 +163,9 @@ func (p Point) AddSection(view answer.View, alias string) answer.View {
 	case p.Taken.ID == "":
 		return view
 	}
-	if p.past.NoCopyReason == "" {
-		look := command.RewindLookInfo.Call(point, alias)
-		section.Buttons = append(section.Buttons, answer.Button{Name: command.ViewPastDataButtonName, Call: look})
-	} else if p.past.NoRestoreReason == "" {
-		restore := answer.LiteralSpan("/db " + command.FormatCall(command.RewindLiveInfo.Call(point, alias)))
+	section.Buttons = ops.Map(p.SuggestCopy(alias), command.NewSuggestionButton)
+	if len(section.Buttons) == 0 && p.past.NoRestoreReason == "" {
+		restore := answer.LiteralSpan("/db " + command.FormatCall(command.RewindLiveInfo.Call(p.formatArg(), alias)))
 		section.Lines = append(section.Lines, answer.Textf("To go back to it: %v", restore))
 	}
 	view.AddSection(section)

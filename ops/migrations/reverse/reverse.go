@@ -131,7 +131,7 @@ func Prepare(
 	r := &Reverse{}
 	if !file.HasDownFile {
 		if err := r.planValues(file); err != nil {
-			return nil, err
+			return nil, fmt.Errorf("%w: %w", ErrUnsavedValues, err)
 		}
 	}
 

@@ -52,6 +52,8 @@ type shop struct {
 	recorders []*reverse.Recorder
 	upSteps   []planner.Step
 
+	schemaReverses []*reverse.SchemaReverse // of the last rehearsal
+
 	onPhase     func(phase string)
 	afterSaving func() // the rows of a statement; may be nil
 	takeBackup  func() // before an undo that destroys values; may be nil
@@ -135,6 +137,7 @@ func (s *shop) rehearse(files ...string) reverse.Set {
 	if trace.Reverses.Reverses == nil {
 		s.t.Fatalf("the rehearsal is incomplete: %+v %v", trace.Failure, trace.Gaps)
 	}
+	s.schemaReverses = trace.SchemaReverses
 	return trace.Reverses
 }
 

@@ -31,6 +31,20 @@ func ReadProvedSet(ctx context.Context, store task.Store, key string) (Set, erro
 	return record.Value, err
 }
 
+// schemaReverses are by step. One is nil if the rehearsal has not proved it.
+var schemaReverses = task.Kind[[]*SchemaReverse]{Name: "schema_reverses", Version: 1, TTL: saved.UndoTTL}
+
+// SaveSchemaReverses takes a key that identifies the database and the files.
+func SaveSchemaReverses(ctx context.Context, store task.Store, key string, reverses []*SchemaReverse) error {
+	return schemaReverses.Write(ctx, store, key, reverses)
+}
+
+// ReadSchemaReverses returns none if none were saved.
+func ReadSchemaReverses(ctx context.Context, store task.Store, key string) ([]*SchemaReverse, error) {
+	record, err := schemaReverses.Read(ctx, store, key)
+	return record.Value, err
+}
+
 // Run has the reverses that a request has kept.
 type Run struct {
 	Request     int64

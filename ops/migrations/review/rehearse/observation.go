@@ -33,6 +33,9 @@ type Observation struct {
 	Effects    *lint.Effects   // on the rows of small tables; nil unless dbbot could compare them
 	Reverses   reverse.Set     // empty unless Options.PreparesReverses is set
 
+	// SchemaReverses are by step, like Reverses. They stay if a file loses its reverse because of its values.
+	SchemaReverses []*reverse.SchemaReverse
+
 	// WrittenRows has the counts of RehearseOnRows by table, with its partitions. It is nil if dbbot could not count.
 	WrittenRows map[string]lint.WrittenRows
 	// MeasuredWaits are those of the application's statements in RehearseOnRows, by table without its schema.

@@ -112,6 +112,7 @@ func (t *trial) prepareReverses(ctx context.Context, o *fileObserver) {
 	defer cancel()
 
 	set := reverse.Set{Reverses: make([]*reverse.Reverse, len(t.steps)), Obstacle: o.obstacle.Obstacle}
+	t.SchemaReverses = make([]*reverse.SchemaReverse, len(t.steps))
 	last := len(t.steps) - 1
 	if t.db.httpRequests.Load() > 0 {
 		set = set.WithObstacle(last, actsOutsideReason)
@@ -125,9 +126,13 @@ func (t *trial) prepareReverses(ctx context.Context, o *fileObserver) {
 		prepared, err := t.prepareReverse(ctx, *file)
 		set.Reverses[step] = prepared
 		if err == nil {
+			t.SchemaReverses[step] = prepared.OmitValues(o.files[step:])
 			continue
 		}
 		set = t.db.job.dropReverse(set, step, err)
+		if !t.steps[step].Step.Migration.IsReversible() {
+			t.prepareSchemaReverses(ctx, o, step, err)
+		}
 		if step > o.first && t.steps[step].Step.Migration.IsReversible() && !t.getPastFile(ctx, step, *file) {
 			set = set.WithObstacle(step-1, "A later file of the run has changes that dbbot cannot reverse.")
 		}
