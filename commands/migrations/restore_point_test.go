@@ -41,7 +41,7 @@ func TestRestorePointIsCreatedBeforeMigration(t *testing.T) {
 	outcome, _ := json.Marshal(view)
 	done := approval.Request{ID: 7, State: approval.Succeeded, OutcomeView: outcome}
 	for button, want := range map[string]string{
-		command.ViewPastDataButtonName: "restore copy dbbot-7-20261220-135500 orders",
+		command.ViewPastDataButtonName: "restore copy dbbot-7-20261220-135500 orders request=7",
 		command.RestoreDataButtonName:  "",
 	} {
 		if got := command.FormatCall(requests.FindButtonCall(done, button)); got != want {
@@ -92,7 +92,7 @@ func TestBackupReplacesRestorePointWithoutProviderSupport(t *testing.T) {
 		done := approval.Request{State: approval.Succeeded, OutcomeView: outcome}
 		look := command.FormatCall(requests.FindButtonCall(done, command.ViewPastDataButtonName))
 		back := command.FormatCall(requests.FindButtonCall(done, command.RestoreDataButtonName))
-		if look != "restore copy orders-20261123-030000-7f3a orders" || back != "" {
+		if look != "restore copy orders-20261123-030000-7f3a orders request=7" || back != "" {
 			t.Errorf("%s: buttons = %q, %q, want only the copy", name, look, back)
 		}
 		s.WithPolicy(RestorePointRule, &FakeRequiredBackups{HasNoStore: true})

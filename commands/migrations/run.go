@@ -229,7 +229,7 @@ func (m migrationChange) createRecoveryPointAndMigrate(
 	case err != nil:
 		view.AddSections(m.tools.migrationRepairSection(ctx, plan.Alias))
 	case !plan.Steps[0].Down:
-		return m.tools.addPointAndReleases(ctx, view, request.Target, recoveryPoint), nil
+		return m.tools.addPointAndReleases(ctx, view, request.Target, plan.Alias, recoveryPoint), nil
 	case plan.KeepsHistory:
 		view.Title = "Values returned"
 	default:

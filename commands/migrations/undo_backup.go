@@ -41,13 +41,13 @@ func (t Tools) findPointBefore(ctx context.Context, request approval.Request) re
 
 // addPointAndReleases ends the result of a successful run of up migrations. Without an Undo, the copy comes first.
 func (t Tools) addPointAndReleases(
-	ctx context.Context, view answer.View, target ops.Target, point recovery.Point,
+	ctx context.Context, view answer.View, target ops.Target, alias string, point recovery.Point,
 ) answer.View {
 	if view.Result.CanUndoMigration {
 		t.addWaitingReleases(ctx, &view, target)
-		return point.AddSection(view, target.Database)
+		return point.AddSection(view, alias)
 	}
-	view = point.AddSection(view, target.Database)
+	view = point.AddSection(view, alias)
 	t.addWaitingReleases(ctx, &view, target)
 	return view
 }

@@ -36,7 +36,9 @@ func TestCopyFromBeforeAMigrationLeadsToItsChanges(t *testing.T) {
 			func(l *fromcopy.Losses) { l.DroppedTables = []string{"public.old"} },
 			"Restore old, ", "#9 has dropped old.",
 		},
-		"deleted rows":            {ops.ColumnSet{"tags": {ops.AnyName}}, changeCarts, "Restore tags, ", "rows of tags."},
+		"deleted rows": {
+			ops.ColumnSet{"tags": {ops.AnyName}}, changeCarts, "Restore tags, ", "#9 has changed the rows of tags.",
+		},
 		"unread code that drops":  {unread, dropNote, "Restore note, ", "tags.note"},
 		"unread code that writes": {unread, changeCarts, "", "cannot tell which differences are from #9"},
 	} {

@@ -17,6 +17,11 @@ func prepareWorld(t *testing.T, w *worldtest.World, name string, instances int) 
 	databases := w.Databases
 
 	switch {
+	case name == "migrate_undo_schema.txt":
+		w.File = "testdata/unusual.yml"
+		w.Shop = programtest.NewPrismaShop(t, databases)
+		w.Shop.Store = t.TempDir()
+		w.Shop.BackupURL = databases.BackupURL(w.Shop.Database)
 	case strings.HasPrefix(name, "migrate_undo"):
 		w.File = "testdata/migrate_undo.yml"
 		w.Shop = programtest.NewPrismaShop(t, databases)
