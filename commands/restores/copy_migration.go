@@ -69,9 +69,9 @@ type migrationRepair struct {
 	buttons []answer.Button // none, or one
 }
 
-// findRepair returns the zero value if the ordinary buttons fit.
+// findRepair returns the zero value if the ordinary buttons fit, as after a migration that changes no values.
 func (c copyComparison) findRepair() migrationRepair {
-	if c.migration.Request == 0 || !c.isCompared || c.missing.IsReset || c.missing.IsEmptied {
+	if len(c.migration.Changed) == 0 || !c.isCompared || c.missing.IsReset || c.missing.IsEmptied {
 		return migrationRepair{}
 	}
 
