@@ -5,14 +5,14 @@ import (
 	"errors"
 	"slices"
 
-	pg "github.com/pganalyze/pg_query_go/v6"
-
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations/proposal"
 	"github.com/dbbot/dbbot/commands/migrations/recovery"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/apply"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/review/lint"
 	"github.com/dbbot/dbbot/ops/pg/effects"
 	"github.com/dbbot/dbbot/ops/pg/script"
 	"github.com/dbbot/dbbot/ops/rules/approval"
@@ -125,23 +125,11 @@ func mayLeaveChangedValues(down apply.PreparedStep) bool {
 		return false
 	}
 
-	file := up.Parse()
-	all := effects.NewReader(nil).ReadFile("", file)
-	return slices.ContainsFunc(all, func(e effects.Effect) bool {
-		if runsUnreadCode(e, file) {
-			return true
-		}
-		dropsValues := e.Is(effects.Drop) && (e.Object == effects.Column || e.Object == pg.ObjectType_OBJECT_TABLE)
-		changesValues := dropsValues || e.Is(effects.Update, effects.Delete, effects.Truncate)
-		return changesValues && !slices.ContainsFunc(all, func(other effects.Effect) bool { return creates(other, e) })
-	})
-}
-
-// creates reports whether an effect has created the table or the column that a later one changes.
-func creates(creation, change effects.Effect) bool {
-	if !creation.Is(effects.Create) || creation.Statement > change.Statement {
-		return false
+	if proposal.LeavesEarlierLosses(lint.ParsedStep{Step: down.Step, Script: down.Script}) {
+		return true
 	}
-	isSameColumn := creation.Object == effects.Column && change.Object == effects.Column && creation.Name == change.Name
-	return creation.TableKey() == change.TableKey() && (creation.IsOfRelation() || isSameColumn)
+	file := up.Parse()
+	return slices.ContainsFunc(effects.NewReader(nil).ReadFile("", file), func(e effects.Effect) bool {
+		return runsUnreadCode(e, file)
+	})
 }

@@ -78,6 +78,11 @@ func describeEarlierLosses(r review.Result) (lines []answer.Text) {
 	return lines
 }
 
+// LeavesEarlierLosses reports whether describeEarlierLosses warns of a step.
+func LeavesEarlierLosses(s lint.ParsedStep) bool {
+	return undoesDeletion(s) || len(listOverwrittenColumns(s)) > 0
+}
+
 // listOverwrittenColumns returns the columns in which a migration may have replaced values, if its own down file undoes
 // it. It omits those that the migration has added, or that the down file drops. Unreadable code names no column.
 func listOverwrittenColumns(s lint.ParsedStep) (columns []string) {
