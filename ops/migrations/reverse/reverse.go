@@ -145,7 +145,7 @@ func Prepare(
 	r := &Reverse{Retyped: retyped}
 	if !file.HasDownFile {
 		if err := r.planValues(file); err != nil {
-			return nil, err
+			return nil, fmt.Errorf("%w: %w", ErrUnsavedValues, err)
 		}
 	}
 
