@@ -165,6 +165,8 @@ func (fakeTools) DropExpiredUndoTables(context.Context, string, time.Time) error
 
 func (fakeTools) RenewUndoReaders(context.Context, string) (int, error) { return 0, nil }
 
+func (fakeTools) DropLeftovers(context.Context, string) error { return nil }
+
 func (fakeTools) CheckBackups(
 	ctx context.Context, database string, stored []backup.Backup, open []problem.Problem,
 ) ([]problem.Problem, error) {

@@ -23,6 +23,8 @@ func (r *renewalRecorder) RenewUndoReaders(_ context.Context, database string) (
 	return 1, nil
 }
 
+func (r *renewalRecorder) DropLeftovers(context.Context, string) error { return nil }
+
 func TestRenewalOfReadersConnectsOnlyIfRowsMayHaveChanged(t *testing.T) {
 	t.Parallel()
 	backup := approval.Request{Command: "backup now"}

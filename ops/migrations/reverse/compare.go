@@ -85,7 +85,7 @@ func (s *saver) hasSavedWrites(oid uint32, now tableWrites, values map[string]st
 	inserts := now.Inserts - before.Inserts
 	deletes := now.Deletes - before.Deletes
 	updates := now.Updates - before.Updates
-	isRewritten := now.FileNode != before.FileNode
+	isRewritten := now.FileNode != before.FileNode && !slices.Contains(s.CastTables, before.Name)
 	if versions, hasTriggers := values[fmt.Sprint("versions_", oid)]; hasTriggers {
 		return versions == fmt.Sprint(inserts+deletes+2*updates) && !isRewritten
 	}

@@ -117,6 +117,10 @@ func (r *Reverse) planTable(writes fileWrites, table, after *object, losesColumn
 
 	names := []saved.TableName{table.nameTable(), after.nameTable()}
 	isRewritten := after.Facts.FileNode != table.Facts.FileNode
+	if isRewritten && !isWritten && r.isOnlyCast(writes, names...) {
+		r.CastTables = append(r.CastTables, table.nameTable())
+		isRewritten = false
+	}
 	isWritten = isWritten || isRewritten
 	isFilled := isWritten && writes.isFilled(names...)
 	if isFilled {

@@ -179,8 +179,7 @@ func (f fileWrites) skipUnassignedColumns(t *SavedTable) {
 
 // widensKey reports whether the file only casts an integer of the key, so that each row keeps its key.
 func (f fileWrites) widensKey(t SavedTable, c saved.Column) bool {
-	integers := []string{"smallint", "integer", "bigint"}
-	return slices.Contains(integers, c.Type) && !slices.ContainsFunc(f.all, func(e effects.Effect) bool {
+	return slices.Contains(integerTypes, c.Type) && !slices.ContainsFunc(f.all, func(e effects.Effect) bool {
 		return e.AssignsValues() && e.Name == ops.UnquoteName(c.Name) && isOfTable(e, t.Name)
 	})
 }

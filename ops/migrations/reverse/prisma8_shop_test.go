@@ -119,10 +119,12 @@ func (p *prisma8Shop) planUndo() ([]apply.PreparedStep, error) {
 	slices.Reverse(files)
 
 	var reversed []planner.Migration
+	choices := reverse.Choices{LargeTables: since.LargeTables}
 	reverses := p.listReversesNewestFirst()
 	for i, file := range files {
 		file.Reverse = reverses[i]
-		sql := file.Reverse.FormatSQL(reverse.Choices{Older: reverses[i+1:]})
+		choices.Older = reverses[i+1:]
+		sql := file.Reverse.FormatSQL(choices)
 		reversed = append(reversed, file.ToMigration(planner.NewGeneratedFile(file.Name, sql, "")))
 	}
 
@@ -131,7 +133,7 @@ func (p *prisma8Shop) planUndo() ([]apply.PreparedStep, error) {
 	if err != nil {
 		return nil, err
 	}
-	return p.observeUndo(apply.ParseSteps(steps), since), nil
+	return p.observeUndo(apply.ParseSteps(steps), since, choices), nil
 }
 
 // undoAll also checks that the history has the version that the plan has named, and fits the folder.

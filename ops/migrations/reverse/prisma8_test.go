@@ -27,6 +27,9 @@ func newDataOperation(sql, postcheck string) prisma8test.Object {
 func TestPrisma8UndoReturnsValuesAndHistoryOfSeveralFiles(t *testing.T) {
 	runInPrisma8Versions(t, func(t *testing.T, version string) {
 		p := newSignedShop(t, version)
+		if version == "final" {
+			p.treatAllTablesAsLarge()
+		}
 		p.AddMigration("2_zero", "a", "b",
 			newCheckedOperation("CREATE TABLE orders ()", "SELECT to_regclass('orders')"),
 			newDataOperation("UPDATE orders SET total = 0", "SELECT bool_and(total = 0) FROM orders"),

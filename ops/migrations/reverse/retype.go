@@ -7,10 +7,12 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5"
+	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/pg/connect"
 	"github.com/dbbot/dbbot/ops/pg/effects"
+	"github.com/dbbot/dbbot/ops/pg/sqltree"
 	"github.com/dbbot/dbbot/ops/rows/saved"
 )
 
@@ -26,7 +28,9 @@ type RetypedColumn struct {
 
 	IsArray bool `json:",omitempty"`
 
-	before *object
+	before      *object
+	typeAfter   string
+	isEnumAfter bool
 	// returnsAsText is for an enum that may lack the file's values. It follows the saved values.
 	returnsAsText bool
 	keepsValues   bool // the file has only cast them
@@ -69,12 +73,14 @@ func listRetypedColumns(ctx context.Context, conn *pgx.Conn, reset []string, fil
 			Column:  after.Name,
 			IsArray: before.Facts.IsArray,
 			before:  before,
+
+			typeAfter:   after.Facts.Type,
+			isEnumAfter: file.After.findEnum(after) != nil,
 		}
 		column.keepsValues = readWrites(file).onlyCasts(before, after)
 
-		enums := file.Before.list(func(o *object) bool { return o.Kind == kindEnum && o.OID == before.Facts.ElementOID })
-		if len(enums) > 0 {
-			_, labels, _ := strings.Cut(enums[0].CreateSQL, " AS ENUM (")
+		if enum := file.Before.findEnum(before); enum != nil {
+			_, labels, _ := strings.Cut(enum.CreateSQL, " AS ENUM (")
 			column.Labels = strings.TrimSuffix(labels, ")")
 			column.Cast = "{}::text"
 			column.returnsAsText = !column.keepsValues || slices.Contains(file.WrittenTables, before.OID)
@@ -89,6 +95,72 @@ func listRetypedColumns(ctx context.Context, conn *pgx.Conn, reset []string, fil
 		all = append(all, column)
 	}
 	return all, nil
+}
+
+// findEnum returns the type of a column or of its elements, if that is an enum.
+func (r Reading) findEnum(column *object) *object {
+	for _, o := range r {
+		if o.Kind == kindEnum && o.OID == column.Facts.ElementOID {
+			return o
+		}
+	}
+	return nil
+}
+
+// integerTypes refuse a value that does not fit, and never round one of each other.
+var integerTypes = []string{"smallint", "integer", "bigint"}
+
+// isLossless reports whether the cast back gives each old value, so that none needs saving.
+func (r RetypedColumn) isLossless() bool {
+	earlier := r.before.Facts.Type
+	isInteger := slices.Contains(integerTypes, earlier)
+	switch {
+	case !r.keepsValues:
+		return false
+	case r.Labels != "":
+		return r.typeAfter == "text" || r.isEnumAfter
+	case r.typeAfter == "text":
+		return isInteger || earlier == "uuid"
+	}
+	return isInteger && (slices.Contains(integerTypes, r.typeAfter) || r.typeAfter == "numeric")
+}
+
+// isOnlyCast reports whether lossless casts are all that rewrites a table.
+func (r *Reverse) isOnlyCast(f fileWrites, names ...saved.TableName) bool {
+	var casts []string
+	for _, c := range ops.Filter(r.Retyped, func(c RetypedColumn) bool { return slices.Contains(names, c.Table) }) {
+		if !c.isLossless() {
+			return false
+		}
+		casts = append(casts, ops.UnquoteName(c.Column))
+	}
+
+	// A second cast of a column, or one to the same type, may have lost something on the way.
+	var named []string
+	for _, e := range f.all {
+		if f.runsUnreadCode(e) || e.Is(effects.Truncate) {
+			return false
+		}
+		if !e.Is(effects.Retype) || !isOfTable(e, names...) {
+			continue
+		}
+		if castsThroughOtherType(e.Node.GetColumnDef()) {
+			return false
+		}
+		named = append(named, e.Name)
+	}
+	return len(casts) > 0 && slices.Equal(slices.Sorted(slices.Values(named)), slices.Sorted(slices.Values(casts)))
+}
+
+// castsThroughOtherType is false if a USING names only the new type and text.
+func castsThroughOtherType(column *pg.ColumnDef) bool {
+	harmless := []string{"text", sqltree.TypeSQL(column.GetTypeName())}
+	for cast := column.GetRawDefault().GetTypeCast(); cast != nil; cast = cast.GetArg().GetTypeCast() {
+		if !slices.Contains(harmless, sqltree.TypeSQL(cast.GetTypeName())) {
+			return true
+		}
+	}
+	return false
 }
 
 // onlyCasts is false if a USING may have computed the column's values.
@@ -190,60 +262,4 @@ func (g *generator) listRetypedIDs(current Reading) (ids []string) {
 		ids = append(ids, ops.Map(keys, func(o *object) string { return o.ID })...)
 	}
 	return ids
-}
-
-// listNarrowings returns the columns in which the earlier type would round or cut later values.
-func (r *Reverse) listNarrowings(file File) (narrowings []Addition) {
-	later := file.After.mapByID()
-	for _, c := range r.Retyped {
-		after := later[c.before.ID]
-		usesZone := strings.Contains(string(c.Cast), " AT TIME ZONE ")
-		if !c.keepsValues || c.Labels != "" || (usesZone && c.before.Facts.Type != "date") {
-			continue
-		}
-
-		value := "t." + c.Column
-		lossSQL := fmt.Sprintf("%s::%s::text IS DISTINCT FROM %s::text", c.Cast.Apply(value), after.Facts.Type, value)
-		if usesZone {
-			lossSQL = fmt.Sprintf("%s::time <> '00:00'", strings.TrimSuffix(c.Cast.Apply(value), "::date"))
-		}
-		narrowings = append(narrowings, Addition{Table: c.Table, Column: c.Column, IsUnwritten: true, LossSQL: lossSQL})
-	}
-	return narrowings
-}
-
-// findUnfitRowsSQL takes the column, its table, a condition and the cast. It notes the rows for which the cast fails.
-const findUnfitRowsSQL = `DECLARE
-	later record;
-	unfit tid[] := '{}';
-BEGIN
-	FOR later IN SELECT t.ctid AS place, t.%s AS value FROM %s t WHERE %s LOOP
-		BEGIN
-			PERFORM %s;
-		EXCEPTION WHEN data_exception OR integrity_constraint_violation THEN
-			unfit := unfit || later.place;
-		END;
-	END LOOP;
-	PERFORM set_config('dbbot.unfit', unfit::text, true);
-END`
-
-// countUnfitRows names the later values that the earlier type refuses.
-func (c *counter) countUnfitRows(ctx context.Context, r *Reverse, rows saved.Rows, column RetypedColumn) saved.Count {
-	found := saved.Count{Table: column.Table, Column: describeName(column.Column), Reason: saved.UnfitForType}
-	conditionSQL := r.Snapshot.BuildIsLaterSQL("t") + " AND " + c.buildIsLaterSQL("t")
-	if column.Labels == "" {
-		findSQL := fmt.Sprintf(findUnfitRowsSQL, column.Column, column.Table, conditionSQL, column.Cast.Apply("later.value"))
-		defer c.addSettings(saved.BuildBlockSQL(findSQL))()
-		return c.NameLiveRows(ctx, found, column.Table, "t.ctid = ANY (current_setting('dbbot.unfit')::tid[])")
-	}
-
-	valuesSQL := "ARRAY[t." + column.Column + "::text]"
-	if column.IsArray {
-		valuesSQL = "t." + column.Column + "::text::text[]"
-	}
-	conditionSQL += fmt.Sprintf(" AND NOT array_remove(%s, NULL) <@ ARRAY[%s]::text[]", valuesSQL, column.Labels)
-	if t, isSaved := ops.Find(r.Tables, func(t SavedTable) bool { return t.NameAfter == column.Table }); isSaved {
-		conditionSQL += " AND NOT " + rows.BuildHasSavedValueSQL(t.Table, column.Column)
-	}
-	return c.NameLiveRows(ctx, found, column.Table, conditionSQL)
 }

@@ -4,10 +4,11 @@
 //  2. Prepare finds the values that the file destroys (plan.go), and changes the copy back (generate.go). ProveOnRows
 //     repeats that on a copy of the rows (proof.go), which for large tables is a sample (preview.go).
 //  3. In the real run, a Recorder checks that the database changes as the copy did (recorder.go), and saves the values
-//     in the file's own transaction: the rows of each plain statement, or else whole tables (save.go). The result is
-//     stored for a week (store.go).
+//     in the file's own transaction: the rows of each plain statement, or else whole tables (save.go). Large tables
+//     have two other sources (source.go). The result is stored for a week (store.go).
 //  4. An undo forecasts what the writes since then mean (since.go), and runs the reverse with its values (values.go).
-//     Under its locks, it looks at those writes again (undo_observer.go). Package saved has the rule for each row.
+//     Large tables return in stages before that (stages.go). Under its locks, it looks at those writes again
+//     (undo_observer.go). Package saved has the rule for each row.
 package reverse
 
 import (
@@ -52,6 +53,7 @@ type Reverse struct {
 	ReplacesEnum bool // prepared statements that return the type then fail
 
 	FilledTables    []saved.TableName // the updates of their new columns are not saved
+	CastTables      []saved.TableName `json:",omitempty"` // their rewrite loses no value
 	MayWrite        bool              // the transaction must show that the file has written nothing else
 	SavedStatements []int             // the saver finds their rows just before they run
 	FirstDrop       int               // until this statement, all tables keep their columns and names
@@ -149,7 +151,11 @@ func Prepare(
 		}
 	}
 
-	r.ChangedKeys = ops.AppendNew(listChangedKeys(file.Before, file.After), r.listReplacedKeys(file)...)
+	// A replaced or retyped column needs a reverse, although its definition may be the same.
+	r.ChangedKeys = ops.AppendNew(listChangedKeys(file.Before, file.After), listReplacedColumns(file)...)
+	for _, column := range retyped {
+		r.ChangedKeys = ops.AppendNew(r.ChangedKeys, column.before.Key)
+	}
 	r.AddedKeys = ops.Filter(listDifferences(file.Before, file.After), func(key string) bool {
 		return file.Before[key] == nil
 	})
@@ -193,15 +199,13 @@ func listChangedKeys(before, after Reading) []string {
 	})
 }
 
-// listReplacedKeys returns the columns that need a reverse although their definitions may be the same.
-func (r *Reverse) listReplacedKeys(file File) (keys []string) {
+// listReplacedColumns returns the keys of the dropped columns whose names other columns have.
+func listReplacedColumns(file File) []string {
 	later := file.After.mapByID()
-	for _, o := range file.Before.list(func(o *object) bool { return o.Kind == kindColumn }) {
-		if _, isRetyped := r.findRetypedColumn(o); isRetyped || (later[o.ID] == nil && file.After[o.Key] != nil) {
-			keys = append(keys, o.Key)
-		}
-	}
-	return keys
+	replaced := file.Before.list(func(o *object) bool {
+		return o.Kind == kindColumn && later[o.ID] == nil && file.After[o.Key] != nil
+	})
+	return ops.Map(replaced, func(o *object) string { return o.Key })
 }
 
 // watchCreatedObject notes an object that the reverse creates or replaces.

@@ -128,7 +128,7 @@ func (r *Reverse) addTable(file fileWrites, table *object, isWritten bool, metho
 	t.Converted = append(t.Converted, file.listConversions(t)...)
 	t.FirstWrite = file.findFirstWrite(t)
 	t.AllowsOwnTriggers = file.allowsOwnTriggers(t, table)
-	t.MayGetRows = method == byStatement && slices.ContainsFunc(file.all, func(e effects.Effect) bool {
+	t.MayGetRows = t.isSavedByStatement() && slices.ContainsFunc(file.all, func(e effects.Effect) bool {
 		return e.Is(effects.Insert) && isOfTable(e, t.Name, t.NameAfter)
 	})
 	r.Tables = append(r.Tables, t)
@@ -137,6 +137,7 @@ func (r *Reverse) addTable(file fileWrites, table *object, isWritten bool, metho
 
 // noteRetypedColumn takes a USING that computes the values for a conversion.
 func (s *SavedTable) noteRetypedColumn(column *saved.Column, retyped RetypedColumn, after *object) {
+	s.Method = byCopy // the function that saves a statement's rows would keep the column from changing
 	column.TypeAfter = after.Facts.Type
 	column.Cast = retyped.Cast
 	if retyped.returnsAsText {

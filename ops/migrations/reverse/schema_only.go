@@ -35,6 +35,9 @@ func PrepareSchema(
 	if err := checkReplacements(file); err != nil { // the reverse could drop the object that has the old values
 		return nil, err
 	}
+	if replaced := listReplacedColumns(file); len(replaced) > 0 {
+		return nil, newReason("It replaces %s by another one of that name.", describeKey(replaced[0]))
+	}
 	file.HasDownFile = true
 	return Prepare(ctx, conn, reset, history, file)
 }

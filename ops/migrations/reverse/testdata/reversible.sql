@@ -340,3 +340,32 @@ END $$;
 ALTER TABLE customers DISABLE TRIGGER USER;
 DO $$ BEGIN UPDATE customers SET email = upper(email); END $$;
 ALTER TABLE customers ENABLE TRIGGER USER;
+
+-- Case: integers of a table without a key get a wider type
+CREATE TABLE uses (cache_id int, build_id smallint, token uuid);
+INSERT INTO uses VALUES (1, 1, md5('a')::uuid), (1, 1, NULL);
+-- The file:
+ALTER TABLE uses ALTER cache_id TYPE bigint, ALTER build_id TYPE numeric, ALTER token TYPE text;
+
+-- Case: a column is widened before an update of its table
+CREATE TABLE roles (id int PRIMARY KEY, name varchar(5));
+INSERT INTO roles VALUES (1, 'admin'), (2, 'guest');
+-- The file:
+ALTER TABLE roles ALTER name TYPE varchar(255);
+UPDATE roles SET name = name || ' of the project' WHERE id = 1;
+
+-- Case: a key is widened, and a column is dropped
+ALTER TABLE notes ALTER id TYPE bigint, DROP body CASCADE;
+
+-- Case: an integer passes through a type that loses it
+CREATE TABLE counts (id int PRIMARY KEY, total int);
+INSERT INTO counts VALUES (1, 123456789);
+-- The file:
+ALTER TABLE counts ALTER total TYPE real;
+ALTER TABLE counts ALTER total TYPE bigint;
+
+-- Case: USING has a cast that loses an integer
+CREATE TABLE counts (id int PRIMARY KEY, total int);
+INSERT INTO counts VALUES (1, 123456789);
+-- The file:
+ALTER TABLE counts ALTER total TYPE bigint USING total::real::bigint;
