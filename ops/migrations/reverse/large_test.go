@@ -179,6 +179,30 @@ func TestStatementThatOutgrowsItsPlanIsSavedByTheTrigger(t *testing.T) {
 	}
 }
 
+func TestWritesThatOnlyTheRealRowsReachAreSaved(t *testing.T) {
+	t.Parallel()
+	testkit.SkipIfShort(t)
+	for name, sql := range map[string]string{
+		"loop":      "DO $$ BEGIN FOR i IN 1..(SELECT count(*) FROM labels) LOOP UPDATE posts SET likes = 0; END LOOP; END $$",
+		"condition": "DO $$ BEGIN IF EXISTS (TABLE labels) THEN DELETE FROM posts WHERE id < 9; END IF; END $$",
+		"fill":      "ALTER TABLE posts ADD rank int; DO $$ BEGIN IF EXISTS (TABLE labels) THEN UPDATE posts SET rank = 1; END IF; END $$",
+		"function": `CREATE FUNCTION reset_post(int) RETURNS void LANGUAGE plpgsql
+			AS $$ BEGIN UPDATE posts SET likes = 0 WHERE id = $1; END $$;
+			SELECT reset_post(id) FROM labels`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newLargeShop(t, "CREATE TABLE labels (id int)")
+			set := s.rehearse(sql)
+			s.write("INSERT INTO labels VALUES (1)")
+			if reason := s.apply(set); reason != "" {
+				t.Fatal(reason)
+			}
+			s.undo(nil)
+			s.expectTwin()
+		})
+	}
+}
+
 func TestHiddenRowsOfALargeTableGiveNoUndo(t *testing.T) {
 	s := newLargeShop(t, "ALTER TABLE posts ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY")
 	if reason := s.apply(s.rehearse("ALTER TABLE posts DROP title")); !strings.Contains(reason, "hides rows of posts") {

@@ -108,6 +108,29 @@ func listAdditions(file File) (additions []Addition) {
 	return additions
 }
 
+// withWritesOfCode adds the tables that blocks and functions name. A loop or a condition may reach those writes only
+// with the real rows. It omits the tables without a key, because they would take the undo from a file that skips them.
+func (f File) withWritesOfCode() File {
+	writes := readWrites(f)
+	inCode := ops.Filter(writes.all, func(e effects.Effect) bool {
+		return e.WritesRows() && (e.IsInCode || f.Script.Statements[e.Statement].Tag == "DO")
+	})
+
+	isNamed := func(o *object) bool {
+		return o.Facts.HasRows && slices.ContainsFunc(inCode, func(e effects.Effect) bool {
+			isOfSchema := e.Table.GetSchemaname() == "" || e.TableKey() == o.nameTable().FormatKey()
+			return isOfSchema && isOfTable(e, o.nameTable())
+		})
+	}
+	f.WrittenTables = slices.Clone(f.WrittenTables)
+	for _, table := range f.Before.list(isNamed) {
+		if len(chooseKey(f.Before, table, nil).columns) > 0 {
+			f.WrittenTables = ops.AppendNew(f.WrittenTables, table.OID)
+		}
+	}
+	return f
+}
+
 // planTable gets nil as after if the file drops the table.
 func (r *Reverse) planTable(writes fileWrites, table, after *object, losesColumn bool) error {
 	isWritten := slices.Contains(writes.WrittenTables, table.OID)

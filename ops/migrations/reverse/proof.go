@@ -24,6 +24,7 @@ var ErrFileFailed = errors.New("the file failed")
 // a reverse that also saves the tables which the file's triggers and foreign keys write. settingsSQL gives the session
 // the settings of a file. The message of an *ops.Error says why there is no reverse.
 func ProveOnRows(ctx context.Context, conn *pgx.Conn, settingsSQL string, file File, r *Reverse) (*Reverse, error) {
+	file = r.withReplacedColumns(file).withWritesOfCode()
 	resetSQL := "RESET ROLE; RESET ALL; " + settingsSQL
 	p := &proof{conn: conn, resetSQL: resetSQL, file: readWrites(file), reverse: r.clone()}
 	if err := p.runAndRollBack(ctx, p.followStatements); err != nil {

@@ -3,6 +3,7 @@ package reverse
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -34,6 +35,7 @@ type RetypedColumn struct {
 	// returnsAsText is for an enum that may lack the file's values. It follows the saved values.
 	returnsAsText bool
 	keepsValues   bool // the file has only cast them
+	lacksCast     bool // the file has computed them, and PostgreSQL has no cast back
 }
 
 // changesType is false if only the name of the type has changed.
@@ -92,6 +94,7 @@ func listRetypedColumns(ctx context.Context, conn *pgx.Conn, reset []string, fil
 		if column.Cast, err = chooseCast(ctx, conn, reset, before.Facts.Type, after.Facts.Type); err != nil {
 			return nil, err
 		}
+		column.lacksCast = !column.keepsValues && column.Cast == buildTextCast(before.Facts.Type)
 		all = append(all, column)
 	}
 	return all, nil
@@ -181,7 +184,7 @@ func chooseCast(ctx context.Context, conn *pgx.Conn, reset []string, earlier, pr
 	case err != nil && connect.SQLState(err) == "":
 		return "", err
 	case err != nil:
-		return saved.Cast("{}::text::" + earlier), nil
+		return buildTextCast(earlier), nil
 	}
 
 	isLocalTime := func(name string) bool { return name == "date" || strings.HasSuffix(name, " without time zone") }
@@ -196,6 +199,31 @@ func chooseCast(ctx context.Context, conn *pgx.Conn, reset []string, earlier, pr
 		return saved.Cast("({}::timestamp" + zoneSQL), nil
 	}
 	return saved.Cast("{}::" + earlier), nil
+}
+
+func buildTextCast(earlier string) saved.Cast { return saved.Cast("{}::text::" + earlier) }
+
+// replaceUncastColumns takes a column for dropped and added if nothing casts its computed values back.
+func (r *Reverse) replaceUncastColumns() {
+	for _, c := range ops.Filter(r.Retyped, func(c RetypedColumn) bool { return c.lacksCast }) {
+		r.replacedIDs = append(r.replacedIDs, c.before.ID)
+	}
+	r.Retyped = ops.Filter(r.Retyped, func(c RetypedColumn) bool { return !c.lacksCast })
+}
+
+// withReplacedColumns returns the file as if it had dropped and added the columns of replaceUncastColumns.
+func (r *Reverse) withReplacedColumns(file File) File {
+	if len(r.replacedIDs) == 0 {
+		return file
+	}
+
+	file.After = maps.Clone(file.After)
+	for _, o := range file.After.list(func(o *object) bool { return slices.Contains(r.replacedIDs, o.ID) }) {
+		successor := *o
+		successor.ID += " replaced"
+		file.After[o.Key] = &successor
+	}
+	return file
 }
 
 func (r *Reverse) findRetypedColumn(before *object) (_ RetypedColumn, isRetyped bool) {

@@ -48,7 +48,8 @@ type Reverse struct {
 	Rules       []ChangedRule                         `json:",omitempty"`
 	DroppedKeys map[saved.TableName][]saved.UniqueKey `json:",omitempty"` // the rows of newer files must fit them
 
-	Retyped []RetypedColumn `json:",omitempty"`
+	Retyped     []RetypedColumn `json:",omitempty"`
+	replacedIDs []string        // see replaceUncastColumns
 
 	ReplacesEnum bool // prepared statements that return the type then fail
 
@@ -146,6 +147,8 @@ func Prepare(
 
 	r := &Reverse{Retyped: retyped}
 	if !file.HasDownFile {
+		r.replaceUncastColumns()
+		file = r.withReplacedColumns(file).withWritesOfCode()
 		if err := r.planValues(file); err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrUnsavedValues, err)
 		}

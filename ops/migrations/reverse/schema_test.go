@@ -68,7 +68,6 @@ func TestFileWithoutAProvedReverseHasNone(t *testing.T) {
 	t.Parallel()
 	testkit.SkipIfShort(t)
 	for _, c := range []struct{ before, sql, reason string }{
-		{sql: "ALTER TABLE orders ALTER placed_at TYPE float8 USING 1.5", reason: "did not let dbbot save"},
 		{sql: "DROP TABLE events; CREATE TABLE events (name text)", reason: "replaces table events"},
 		{sql: "UPDATE events SET name = 'b'", reason: "events, which has no key"},
 		{sql: "ALTER TABLE orders DROP id CASCADE", reason: "orders, which has no key"},
@@ -100,7 +99,9 @@ func TestReverseIsKeptOnlyIfTheDatabaseBehavesLikeTheCopy(t *testing.T) {
 		{"DROP FUNCTION IF EXISTS later", "CREATE FUNCTION later() RETURNS int RETURN 1", "function later()"},
 		{
 			sql: `DO $$ BEGIN
-				IF EXISTS (SELECT FROM events WHERE name = 'z') THEN DELETE FROM orders; END IF; END $$`,
+				IF EXISTS (SELECT FROM events WHERE name = 'z') THEN
+					EXECUTE 'DELETE FROM ' || 'orders';
+				END IF; END $$`,
 			meanwhile: "INSERT INTO events VALUES ('z')",
 			reason:    "also wrote rows of orders",
 		},

@@ -24,6 +24,7 @@ type undoCrash struct {
 	crashCase
 	isInUndo    bool
 	isCommitted bool // at the kill
+	isLarge     bool // the table
 }
 
 func listUndoCrashes() []undoCrash {
@@ -36,12 +37,20 @@ func listUndoCrashes() []undoCrash {
 			undoCrash{crashCase: up, isCommitted: isCommitted},
 			undoCrash{crashCase: down, isCommitted: isCommitted, isInUndo: true})
 	}
+
+	all = append(all,
+		undoCrash{crashCase: crashCase{tool: "migration", at: "saving work", always: true}, isLarge: true},
+		undoCrash{crashCase: crashCase{tool: "undo", at: "undo batch", always: true}, isInUndo: true, isLarge: true})
 	return slices.DeleteFunc(all, func(w undoCrash) bool { return !w.always && !wantsEveryStep() })
 }
 
 const (
 	pricesSQL = `CREATE TABLE prices (id int PRIMARY KEY, cents int, note text);
 		INSERT INTO prices VALUES (1, 1, 'a'), (2, 2, 'b'), (3, 3, 'c');`
+	// enlargeSQL leaves 40 MB of deleted rows.
+	enlargeSQL = `ALTER TABLE prices SET (autovacuum_enabled = off);
+		INSERT INTO prices SELECT n, n, repeat('x', 1000) FROM generate_series(4, 40000) n;
+		DELETE FROM prices WHERE id > 3`
 	centsFile = `UPDATE prices SET cents = cents * 100;
 		DELETE FROM prices WHERE id = 3;
 		ALTER TABLE prices DROP COLUMN note;`
@@ -94,6 +103,10 @@ func (c *crashEnvironment) crashAroundUndo(t *testing.T, w undoCrash) {
 	state := c.connectToState(t)
 	preparing := c.startInstance("")
 	last := c.completeChange(t, state, "migrate up to 20260101000000_carts "+w.name(), 0)
+	if w.isLarge {
+		clustertest.Exec(t, w.shop.URL, enlargeSQL)
+	}
+
 	words := "migrate up " + w.name()
 	if w.isInUndo {
 		last = c.completeChange(t, state, words, last)
@@ -112,6 +125,12 @@ func (c *crashEnvironment) crashAroundUndo(t *testing.T, w undoCrash) {
 		t.Errorf("%s: state = %s, want %s", w.name(), ended, want)
 	}
 	c.expectPrices(t, w, w.isCommitted != w.isInUndo)
+	if !w.isCommitted && !w.isInUndo {
+		const copiesSQL = "SELECT count(*)::text FROM pg_tables WHERE tablename LIKE 'kept%'"
+		if copies := clustertest.QueryText(t, w.shop.URL, copiesSQL); copies != "0" {
+			t.Errorf("%s: %s undo tables are left", w.name(), copies)
+		}
+	}
 
 	if !w.isCommitted {
 		last = c.completeChange(t, state, words, last)
@@ -179,6 +198,9 @@ func (c *crashEnvironment) expectPrices(t *testing.T, w undoCrash, isApplied boo
 	}
 
 	prices := clustertest.QueryText(t, w.shop.URL, "SELECT string_agg(p::text, ' ' ORDER BY id) FROM prices p")
+	if w.isLarge && w.isInUndo && isApplied { // the temporary column stays for the next undo
+		wantPrices = "(1,100,a) (2,200,b)"
+	}
 	if status := c.readMigrationStatus(t, w.crashCase); prices != wantPrices || !strings.Contains(status, wantStatus) {
 		t.Errorf("%s: got %s and %q, want %s and %q", w.name(), prices, status, wantPrices, wantStatus)
 	}

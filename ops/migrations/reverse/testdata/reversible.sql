@@ -369,3 +369,9 @@ CREATE TABLE counts (id int PRIMARY KEY, total int);
 INSERT INTO counts VALUES (1, 123456789);
 -- The file:
 ALTER TABLE counts ALTER total TYPE bigint USING total::real::bigint;
+
+-- Case: no cast leads back from the computed values
+CREATE INDEX by_tags ON customers (tags);
+-- The file:
+ALTER TABLE customers ALTER tags TYPE jsonb USING array_to_json(tags);
+ALTER TABLE orders ALTER placed_at DROP DEFAULT, ALTER placed_at TYPE float8 USING extract(epoch FROM placed_at);
