@@ -84,8 +84,13 @@ func (m migrationPreview) clearWorkOfStages(step int, described reverse.Return) 
 	if !described.HasStages {
 		firstLocking = described.OpeningStatements
 	}
+
 	for i := range firstLocking {
-		m.WorkByStep[step][i] = lint.StatementWork{}
+		work := lint.StatementWork{Locks: m.WorkByStep[step][i].Locks}
+		if i >= firstLocking-described.OpeningStatements { // it locks only dbbot's tables and new ones
+			work.Locks = nil
+		}
+		m.WorkByStep[step][i] = work
 	}
 	return firstLocking
 }

@@ -247,6 +247,8 @@ func (s *stagedReverse) planRule(rule returningRule) []string {
 	return []string{fmt.Sprintf("%s RENAME CONSTRAINT %s TO %s", alterSQL, temporary, name)}
 }
 
+func formatStatement(n *pg.Node) string { return strings.TrimSuffix(sqltree.Deparse(n), ";") }
+
 func buildKeyIndex(key *pg.Constraint) *pg.IndexStmt {
 	toElement := func(name *pg.Node) *pg.Node {
 		return &pg.Node{Node: &pg.Node_IndexElem{IndexElem: &pg.IndexElem{Name: name.GetString_().GetSval()}}}
@@ -266,7 +268,7 @@ func (s *stagedReverse) planIndex(index *pg.IndexStmt, table *pg.RangeVar, name 
 	index.Concurrent = true
 	s.stages = append(s.stages, stage{
 		activity:   "building an index of " + nameTable(table).Describe(),
-		statements: []string{sqltree.Deparse(&pg.Node{Node: &pg.Node_IndexStmt{IndexStmt: index}})},
+		statements: []string{formatStatement(&pg.Node{Node: &pg.Node_IndexStmt{IndexStmt: index}})},
 	})
 }
 
@@ -282,12 +284,12 @@ func (s *stagedReverse) planConstraint(rule returningRule, table *pg.RangeVar, n
 	live := nameTable(table)
 	parent := rule.constraint.GetPktable()
 	if parent == nil {
-		s.planAddition(sqltree.Deparse(rule.node), live)
+		s.planAddition(formatStatement(rule.node), live)
 		s.planValidation(live, name, false)
 		return
 	}
 
-	s.planAddition(sqltree.Deparse(rule.node), live, nameTable(parent))
+	s.planAddition(formatStatement(rule.node), live, nameTable(parent))
 	prefill, _ := s.findPrefill(before)
 	for _, key := range prefill.Table.ListKeysWithActions() {
 		if key.ObjectKey == objectKey && s.rows.AppliesDeletions {

@@ -28,7 +28,7 @@ type crashCase struct {
 }
 
 func (c crashCase) name() string {
-	return c.tool[:1] + "-" + strings.NewReplacer(">", "-").Replace(c.at)
+	return c.tool[:1] + "-" + strings.NewReplacer(">", "-", " ", "-").Replace(c.at)
 }
 
 // migrationCrashes are all steps of a migration with three files, the second of which cannot run in a transaction. The tests
