@@ -108,9 +108,6 @@ func (m migrationPreview) returnsValues(step, statement int) bool {
 	return !strings.Contains(file.Reverse.FormatSchemaSQL(), sql)
 }
 
-// returnRowTime is the rounded time in which one saved row returns to a small server.
-const returnRowTime = 10 * time.Microsecond
-
 // minStatedRowTime is the shortest lock on the returning rows of which the card warns.
 const minStatedRowTime = 2 * time.Second
 
@@ -119,7 +116,7 @@ const minStatedRowTime = 2 * time.Second
 func (m migrationPreview) timeLocksOfReverse(step int) (warning []lint.Finding) {
 	described := m.describeReturn(step)
 	firstLocking := m.clearWorkOfStages(step, described)
-	untimedRows := described.LockedRows
+	untimed := described.LockedTime
 
 	var blocked lint.BlockedTime
 	for i, statement := range slices.Backward(m.steps[step].Script.Statements) {
@@ -129,9 +126,9 @@ func (m migrationPreview) timeLocksOfReverse(step int) (warning []lint.Finding) 
 		work := &m.WorkByStep[step][i]
 		work.HasUncheckedRows = work.HasUncheckedRows && !m.returnsValues(step, i) // refused rows are skipped
 		if !work.IsMeasured && (work.MayTakeLonger || work.Duration > 0) && m.returnsValues(step, i) {
-			work.Duration = time.Duration(untimedRows) * returnRowTime
+			work.Duration = untimed
 			work.MayTakeLonger = false
-			untimedRows = 0
+			untimed = 0
 		}
 		if work.MayTakeLonger {
 			blocked.UntimedStatement = fmt.Sprintf("%s in line %d", statement.Tag, statement.Line)
@@ -150,9 +147,10 @@ func (m migrationPreview) timeLocksOfReverse(step int) (warning []lint.Finding) 
 		}
 	}
 
-	if rowTime := time.Duration(described.LockedRows) * returnRowTime; warning == nil && rowTime >= minStatedRowTime {
+	if warning == nil && described.LockedTime >= minStatedRowTime {
 		f := lint.Finding{Rule: lint.LockHeldRule, Level: lint.Warning, Step: step, Statement: -1}
-		f.Message = "The returning rows stay locked for " + wording.FormatApproximateDuration(rowTime) + "."
+		took := wording.FormatApproximateDuration(described.LockedTime)
+		f.Message = "The returning rows stay locked for " + took + "."
 		return []lint.Finding{f}
 	}
 	return warning

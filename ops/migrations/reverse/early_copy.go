@@ -21,7 +21,11 @@ import (
 // temporary table gets them, and the saver compares the parts that the file has changed.
 
 const (
-	pagesPerPart      = 4
+	// Larger parts are searched faster, and smaller ones are copied again faster.
+	rowsPerPart     = 128
+	minPagesPerPart = 4
+	maxPagesPerPart = 32
+
 	partsPerStatement = 1024 // the saver checks the size after each statement
 
 	// The copy is repeated until fewer parts have changed meanwhile.
@@ -29,17 +33,21 @@ const (
 	maxCatchUps     = 4
 )
 
-// isInPartSQL is a condition for a row t and a number part.
-var isInPartSQL = fmt.Sprintf(
-	"t.ctid >= format('(%%s,0)', part * %d)::tid AND t.ctid < format('(%%s,0)', (part + 1) * %[1]d)::tid", pagesPerPart)
+func (s SavedTable) getPagesPerPart() int64 { return max(s.PagesPerPart, minPagesPerPart) }
+
+// buildIsInPartSQL returns a condition for a row t and a number part.
+func (s SavedTable) buildIsInPartSQL() string {
+	const inPartSQL = "t.ctid >= format('(%%s,0)', part * %d)::tid AND t.ctid < format('(%%s,0)', (part + 1) * %[1]d)::tid"
+	return fmt.Sprintf(inPartSQL, s.getPagesPerPart())
+}
 
 // buildPartsSQL selects the parts from first to last with their checksums, which are NULL without rows. A rewrite of
 // the table changes all of them. The age is relative to a fixed transaction, because xid has no hash function.
-func buildPartsSQL(table saved.TableName, transaction, firstSQL, lastSQL string) string {
+func (s SavedTable) buildPartsSQL(table saved.TableName, transaction, firstSQL, lastSQL string) string {
 	const partsSQL = `SELECT part, (SELECT pg_relation_filenode(%[1]s))::bigint + (
 			SELECT sum(hashint8(age(t.xmin)::bigint - (SELECT age('%[3]s'::xid)))) FROM ONLY %[2]s t WHERE %[4]s
 		) AS checksum FROM generate_series(%[5]s, %[6]s) part`
-	return fmt.Sprintf(partsSQL, table.FormatLiteral(), table, transaction, isInPartSQL, firstSQL, lastSQL)
+	return fmt.Sprintf(partsSQL, table.FormatLiteral(), table, transaction, s.buildIsInPartSQL(), firstSQL, lastSQL)
 }
 
 func buildPagesSQL(table string) string {
@@ -47,12 +55,12 @@ func buildPagesSQL(table string) string {
 }
 
 // buildTimedSearchSQL selects the time for some pages, their number, and that of all pages.
-func buildTimedSearchSQL(table saved.TableName) string {
+func (s SavedTable) buildTimedSearchSQL() string {
 	const timedSQL = `SELECT /* dbbot */ clock_timestamp() - statement_timestamp(), least(%d, %s), %[2]s
 		FROM (SELECT count(checksum) FROM (%s) parts OFFSET 0) searched`
-	pagesSQL := buildPagesSQL(string(table))
-	lastSQL := fmt.Sprintf("least(%d, %s) / %d", timedPages, pagesSQL, pagesPerPart)
-	return fmt.Sprintf(timedSQL, timedPages, pagesSQL, buildPartsSQL(table, "3", "0", lastSQL))
+	pagesSQL := buildPagesSQL(string(s.Name))
+	lastSQL := fmt.Sprintf("least(%d, %s) / %d", timedPages, pagesSQL, s.getPagesPerPart())
+	return fmt.Sprintf(timedSQL, timedPages, pagesSQL, s.buildPartsSQL(s.Name, "3", "0", lastSQL))
 }
 
 func buildChecksumsName(index int) string { return fmt.Sprint("pg_temp.dbbot_parts_", index) }
@@ -85,14 +93,14 @@ func (s SavedTable) listEarlyTables(index int) []string {
 func (s *saver) buildChangedPartsSQL(table saved.TableName, index int, firstSQL, lastSQL string) string {
 	const changedSQL = `SELECT part, present.checksum FROM (%s OFFSET 0) present LEFT JOIN %s copied USING (part)
 		WHERE present.checksum IS DISTINCT FROM copied.checksum`
-	partsSQL := buildPartsSQL(table, s.firstTransaction, firstSQL, lastSQL)
+	partsSQL := s.Tables[index].buildPartsSQL(table, s.firstTransaction, firstSQL, lastSQL)
 	return fmt.Sprintf(changedSQL, partsSQL, buildChecksumsName(index))
 }
 
 // buildLastPartSQL includes the pages that VACUUM or the file has cut off since the copy.
-func buildLastPartSQL(table saved.TableName, index int) string {
+func (s *saver) buildLastPartSQL(table saved.TableName, index int) string {
 	return fmt.Sprintf("greatest(%s / %d, (SELECT max(part) FROM %s))",
-		buildPagesSQL(string(table)), pagesPerPart, buildChecksumsName(index))
+		buildPagesSQL(string(table)), s.Tables[index].getPagesPerPart(), buildChecksumsName(index))
 }
 
 // catchUpSQL is one statement, so that the checksums and the rows are from the same moment.
@@ -112,11 +120,11 @@ func (s *saver) buildCatchUpSQL(t SavedTable, index int, firstSQL, lastSQL strin
 	if t.savesDroppedValuesEarly() {
 		valuesSQL := t.buildDroppedValuesSQL(func(c saved.Column) string { return "t." + c.Name + "::text" })
 		rowsSQL := fmt.Sprintf("SELECT %s, %s FROM ONLY %s t", t.Name.FormatLiteral(), valuesSQL, t.Name)
-		replacements += fmt.Sprintf(replaceSQL, "values", s.table, t.BuildIsSavedSQL()+" AND n", rowsSQL, isInPartSQL)
+		replacements += fmt.Sprintf(replaceSQL, "values", s.table, t.BuildIsSavedSQL()+" AND n", rowsSQL, t.buildIsInPartSQL())
 	}
 	if t.isComparedWithEarlyCopy() {
 		replacements += fmt.Sprintf(replaceSQL,
-			"rows", buildCopyName(index), "dbbot_part", t.buildRowsSQL(), isInPartSQL)
+			"rows", buildCopyName(index), "dbbot_part", t.buildRowsSQL(), t.buildIsInPartSQL())
 	}
 
 	changedSQL := s.buildChangedPartsSQL(t.Name, index, firstSQL, lastSQL)
@@ -136,7 +144,7 @@ func listLargeSettings() []string {
 func (s *saver) listCatchUps() (statements []string) {
 	for i, t := range s.Tables {
 		if t.isCopiedEarly() {
-			statements = append(statements, s.buildCatchUpSQL(t, i, "0", buildLastPartSQL(t.Name, i)))
+			statements = append(statements, s.buildCatchUpSQL(t, i, "0", s.buildLastPartSQL(t.Name, i)))
 		}
 	}
 	return statements
@@ -166,7 +174,7 @@ func (s *saver) copyChangedParts(
 	ctx context.Context, conn *pgx.Conn, index int, report func(percent int64),
 ) (changedParts int64, _ error) {
 	t := s.Tables[index]
-	lastSQL := buildLastPartSQL(t.Name, index)
+	lastSQL := s.buildLastPartSQL(t.Name, index)
 	for first := int64(0); ; first += partsPerStatement {
 		endSQL := fmt.Sprintf("least(%d, %s)", first+partsPerStatement-1, lastSQL)
 		values, err := queryScript(ctx, conn, append(listLargeSettings(),
@@ -213,10 +221,10 @@ func (s *saver) listEarlyComparisons(t SavedTable, index int) []string {
 
 	const changed = "pg_temp.dbbot_changed"
 	const isChangedSQL = " = ANY (ARRAY(SELECT part FROM " + changed + "))"
-	changedSQL := s.buildChangedPartsSQL(t.NameAfter, index, "0", buildLastPartSQL(t.NameAfter, index))
+	changedSQL := s.buildChangedPartsSQL(t.NameAfter, index, "0", s.buildLastPartSQL(t.NameAfter, index))
 	beforeSQL := "(SELECT * FROM " + buildCopyName(index) + " WHERE dbbot_part" + isChangedSQL + " OFFSET 0)"
 	afterSQL := fmt.Sprintf("(SELECT t.* FROM %s, LATERAL (SELECT t.xmin, %s FROM ONLY %s t WHERE %s OFFSET 0) t)",
-		changed, joinMapped(t.ListSurvivingColumns(), ", ", getNameAfter), t.NameAfter, isInPartSQL)
+		changed, joinMapped(t.ListSurvivingColumns(), ", ", getNameAfter), t.NameAfter, t.buildIsInPartSQL())
 
 	return []string{
 		"CREATE /* dbbot */ TEMPORARY TABLE " + changed + " AS " + changedSQL,

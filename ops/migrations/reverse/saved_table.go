@@ -26,7 +26,8 @@ type LargeFacts struct {
 	IsRewritten  bool `json:",omitempty"`
 	SkipsColumns bool `json:",omitempty"` // the file neither adds nor removes rows, so IsSkipped holds for all of them
 
-	AllowsOwnTriggers bool `json:",omitempty"`
+	AllowsOwnTriggers bool  `json:",omitempty"`
+	PagesPerPart      int64 `json:",omitempty"` // of an early copy
 
 	expectedRows int64 // that its large statements change, by PostgreSQL's estimate
 }

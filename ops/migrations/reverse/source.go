@@ -105,12 +105,17 @@ type tableSample struct {
 func (r *Reverse) estimateLargeTables(ctx context.Context, database connect.Reader, room Room) error {
 	r.Space = Space{}
 	var upperBytes int64
-	for _, t := range ops.Filter(r.Tables, SavedTable.HasLargeSource) {
+	for i, t := range r.Tables {
+		if !t.HasLargeSource() {
+			continue
+		}
 		sample, err := t.readSample(ctx, database)
 		if err != nil {
 			return err
 		}
 
+		const pageBytes = 8192
+		r.Tables[i].PagesPerPart = min(rowsPerPart*t.Bytes/pageBytes/max(sample.rows, 1), maxPagesPerPart)
 		bytes := t.estimateBytes(sample)
 		upperBytes += bytes
 		r.SavingTime += t.estimateSavingTime(sample)
@@ -179,7 +184,7 @@ func (s SavedTable) readSample(ctx context.Context, database connect.Reader) (sa
 	var batch pgx.Batch
 	batch.Queue(fmt.Sprintf(sampleSQL, sizesSQL, s.Name, percent)).
 		QueryRow(connect.ScanInto(&sample.rows, &sample.valueBytes))
-	batch.Queue(buildTimedSearchSQL(s.Name)).QueryRow(connect.ScanInto(&sample.searchTime, &readPages, &allPages))
+	batch.Queue(s.buildTimedSearchSQL()).QueryRow(connect.ScanInto(&sample.searchTime, &readPages, &allPages))
 	err := database.SendBatch(ctx, &batch).Close()
 	sample.searchTime = sample.searchTime / time.Duration(max(readPages, 1)) * time.Duration(allPages)
 

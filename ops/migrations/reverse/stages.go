@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -196,9 +197,9 @@ type Return struct {
 	HasBatches   bool
 	HasStages    bool
 
-	OpeningStatements int   // begin the transaction, and block nobody
-	LockingStatements int   // follow them until the end of the file
-	LockedRows        int64 // return in those
+	OpeningStatements int           // begin the transaction, and block nobody
+	LockingStatements int           // follow them until the end of the file
+	LockedTime        time.Duration // that the rows need which return in those
 }
 
 // DescribeReturn takes the choices of FormatSQL.
@@ -223,14 +224,28 @@ func (r *Reverse) DescribeReturn(choices Choices) Return {
 	}
 
 	for _, t := range s.rows.Tables {
-		switch {
-		case !t.IsPrefilled:
-			described.LockedRows += t.Inserted + t.Deleted + t.Updated
-		case !t.IsDropped():
-			described.LockedRows += t.Inserted + t.Deleted + t.Rewritten
-		}
+		described.LockedTime += estimateReturnTime(t)
 	}
 	return described
+}
+
+// These times are rounded from the benchmarks of this package.
+const (
+	timePerDroppedRow = 10 * time.Microsecond
+	timePerChangedRow = 40 * time.Microsecond
+)
+
+func estimateReturnTime(t saved.Table) time.Duration {
+	changedRows := t.Inserted + t.Deleted + t.Rewritten
+	if t.IsDropped() {
+		changedRows = 0
+	}
+
+	took := time.Duration(changedRows) * timePerChangedRow
+	if t.IsPrefilled {
+		return took
+	}
+	return took + time.Duration(t.Inserted+t.Deleted+t.Updated-changedRows)*timePerDroppedRow
 }
 
 // largeTablesSQL takes names, their present names, a size, and types. A temporary column would stop a subscriber, an

@@ -117,7 +117,7 @@ func TestTablesThatATemporaryColumnWouldHarmReturnInOneTransaction(t *testing.T)
 			s.migrate("ALTER TABLE posts DROP title")
 
 			described := s.describeReturn()
-			if described.HasBatches != c.hasBatches || (described.LockedRows == 0) != c.hasBatches {
+			if described.HasBatches != c.hasBatches || (described.LockedTime == 0) != c.hasBatches {
 				t.Errorf("return = %+v", described)
 			}
 			s.undo(nil)
