@@ -74,6 +74,7 @@ func TestValueOfARowDeletedBeforeTheDropDoesNotReturnToItsSuccessor(t *testing.T
 }
 
 func TestFailedFileLeavesNeitherCopyNorTrigger(t *testing.T) {
+	testkit.SkipIfShort(t)
 	s := newLargeShop(t, "")
 	set := s.rehearse("ALTER TABLE posts DROP title; DO $$ BEGIN UPDATE notes SET body = 1 / length(body); END $$")
 	clustertest.Exec(t, s.url, "UPDATE notes SET body = ''")
@@ -111,6 +112,7 @@ func TestTriggerSavesOnlyTheWritesOfTheFile(t *testing.T) {
 }
 
 func TestTriggerThatCannotGoYetIsNoPartOfTheSchema(t *testing.T) {
+	testkit.SkipIfShort(t)
 	s := newLargeShop(t, "")
 	report := clustertest.Connect(t, s.url)
 	s.runOnceAt("written", func() {
@@ -138,6 +140,7 @@ func TestTriggerThatCannotGoYetIsNoPartOfTheSchema(t *testing.T) {
 }
 
 func TestWritesThatTheTriggerMissesEndTheUndo(t *testing.T) {
+	testkit.SkipIfShort(t)
 	s := newLargeShop(t, "")
 	set := s.rehearse(`DO $$ BEGIN
 		IF EXISTS (SELECT FROM events WHERE name = 'z') THEN EXECUTE 'ALTER TABLE posts DISABLE TRIGGER ' || 'USER'; END IF;
@@ -151,6 +154,7 @@ func TestWritesThatTheTriggerMissesEndTheUndo(t *testing.T) {
 }
 
 func TestRowsThatBeginToMatchALargeTableAreSavedByTheTrigger(t *testing.T) {
+	testkit.SkipIfShort(t)
 	s := newLargeShop(t, "")
 	id := 1000
 	s.afterSaving = func() {
@@ -204,6 +208,7 @@ func TestWritesThatOnlyTheRealRowsReachAreSaved(t *testing.T) {
 }
 
 func TestHiddenRowsOfALargeTableGiveNoUndo(t *testing.T) {
+	testkit.SkipIfShort(t)
 	s := newLargeShop(t, "ALTER TABLE posts ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY")
 	if reason := s.apply(s.rehearse("ALTER TABLE posts DROP title")); !strings.Contains(reason, "hides rows of posts") {
 		t.Errorf("reason = %q", reason)

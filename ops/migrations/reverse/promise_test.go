@@ -49,7 +49,11 @@ func TestFileThatWouldLoseItsPromisedUndoLeavesNoChanges(t *testing.T) {
 		{sql: "DROP TABLE notes", meanwhile: "CREATE INDEX by_body ON notes (body)", reason: "index by_body"},
 		{sql: "DROP TABLE notes", storeErr: errors.New("down"), reason: "could not store"},
 		{sql: "CREATE INDEX CONCURRENTLY ON notes (body)", storeErr: errors.New("down"), reason: "could not store"},
-		{sql: strings.Replace(onlyLater, "%s", "DELETE FROM orders", 1), meanwhile: addEvent, reason: "rows of orders"},
+		{
+			sql:       strings.Replace(onlyLater, "%s", "EXECUTE 'DELETE FROM ' || 'orders'", 1),
+			meanwhile: addEvent,
+			reason:    "rows of orders",
+		},
 		{sql: strings.Replace(onlyLater, "%s", "DROP VIEW paid", 1), meanwhile: addEvent, reason: "paid"},
 		{
 			sql:       strings.Replace(onlyLater, "%s", "GRANT ALL ON customers TO PUBLIC", 1),

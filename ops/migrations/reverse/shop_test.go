@@ -168,6 +168,9 @@ func (s *shop) runSteps(steps []apply.PreparedStep) error {
 		Progress:    func(phase string, _, _ int64) { s.onPhase(phase) },
 		EarlierWait: s.earlierWait,
 	})
+	if !steps[0].Step.Down {
+		s.upRequest = s.requests
+	}
 	return err
 }
 
@@ -224,7 +227,6 @@ func (s *shop) apply(set reverse.Set) (reason string) {
 		return s.apply(set)
 	}
 	testkit.FailOnError(s.t, err)
-	s.upRequest = s.requests
 
 	if set.Obstacle != nil {
 		return set.Obstacle.Reason

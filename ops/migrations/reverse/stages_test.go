@@ -47,6 +47,7 @@ func TestApplicationWritesBetweenTheBatchesOfAColumn(t *testing.T) {
 }
 
 func TestStoppedUndoContinuesAndLeavesNoRule(t *testing.T) {
+	testkit.SkipIfShort(t)
 	s := newLargeShop(t, "ALTER TABLE posts ADD UNIQUE (title), ADD CHECK (likes > 0)")
 	s.migrate("ALTER TABLE posts DROP title, DROP likes")
 
@@ -69,6 +70,7 @@ func TestStoppedUndoContinuesAndLeavesNoRule(t *testing.T) {
 }
 
 func TestTemporaryColumnGoesWithItsSavedValues(t *testing.T) {
+	testkit.SkipIfShort(t)
 	s := newLargeShop(t, "CREATE TYPE mood AS ENUM ('good'); ALTER TABLE posts ADD mood mood DEFAULT 'good'")
 	s.migrate("ALTER TABLE posts DROP mood; DROP TYPE mood")
 	s.killAt("undo batch")
@@ -82,6 +84,7 @@ func TestTemporaryColumnGoesWithItsSavedValues(t *testing.T) {
 }
 
 func TestManyChangedRowsReturnInBatchesThatSurviveAKill(t *testing.T) {
+	testkit.SkipIfShort(t)
 	s := newLargeShop(t, "")
 	s.migrate("DO $$ BEGIN UPDATE posts SET likes = 0; DELETE FROM posts WHERE id > 350; END $$")
 	s.write("UPDATE posts SET likes = -1 WHERE id = 200")
@@ -127,6 +130,7 @@ func TestTablesThatATemporaryColumnWouldHarmReturnInOneTransaction(t *testing.T)
 }
 
 func TestIndexesAndConstraintsOfALargeTableNeedNoLongLock(t *testing.T) {
+	testkit.SkipIfShort(t)
 	s := newLargeShop(t, `ALTER TABLE posts ADD author int REFERENCES customers, ADD CONSTRAINT one_title UNIQUE (title),
 			ADD CONSTRAINT liked CHECK (likes > 0);
 		CREATE INDEX by_likes ON posts (likes)`)
@@ -143,6 +147,7 @@ func TestIndexesAndConstraintsOfALargeTableNeedNoLongLock(t *testing.T) {
 }
 
 func TestReturningReferenceWithoutItsParentIsEmptiedAndNamed(t *testing.T) {
+	testkit.SkipIfShort(t)
 	s := newLargeShop(t, `ALTER TABLE posts ADD author int REFERENCES customers ON DELETE SET NULL;
 		UPDATE posts SET author = id WHERE id < 10`)
 	s.migrate("ALTER TABLE posts DROP author")
@@ -159,6 +164,7 @@ func TestReturningReferenceWithoutItsParentIsEmptiedAndNamed(t *testing.T) {
 }
 
 func TestBatchesHideNoLateValueOfANewColumn(t *testing.T) {
+	testkit.SkipIfShort(t)
 	s := newLargeShop(t, "")
 	s.migrate("ALTER TABLE posts ADD name text; UPDATE posts SET name = title; ALTER TABLE posts DROP title")
 	clustertest.Exec(t, s.url, "UPDATE posts SET name = 'in the backup' WHERE id = 5")
@@ -176,6 +182,7 @@ func TestBatchesHideNoLateValueOfANewColumn(t *testing.T) {
 }
 
 func TestDroppedTableIsFilledBeforeAnyLockAndSeenByNobody(t *testing.T) {
+	testkit.SkipIfShort(t)
 	s := newLargeShop(t, "ALTER TABLE posts ENABLE ROW LEVEL SECURITY; REVOKE ALL ON posts FROM visitor")
 	s.migrate("DROP TABLE posts; ALTER TABLE orders ADD note text")
 

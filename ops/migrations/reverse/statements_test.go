@@ -45,16 +45,8 @@ func TestLimitCountsTheChangeAndNotTheTable(t *testing.T) {
 			"UPDATE posts SET text = 'a' WHERE id > 119990; DELETE FROM posts WHERE id > 119995",
 		"ALTER TABLE messages ADD size int; UPDATE messages SET size = nullif(id % 9000, 0); " +
 			"DELETE FROM messages WHERE size IS NULL; ALTER TABLE messages ALTER size SET NOT NULL",
-	} {
-		s.migrate(sql)
-		s.undo(nil)
-		if got := clustertest.QueryText(t, s.url, checksumSQL); got != want || len(s.readOutcome().Named) > 0 {
-			t.Fatalf("%s: checksum = %s, want %s. Unreturned: %+v", sql, got, want, s.readOutcome().Named)
-		}
-		s.removeFiles()
-	}
 
-	for _, sql := range []string{
+		// These need the trigger of dbbot.
 		"UPDATE messages SET is_read = true",
 		"DELETE FROM customers WHERE id = 1",
 		"DO $$ BEGIN UPDATE messages SET is_read = true WHERE id = 1; END $$",
@@ -64,9 +56,10 @@ func TestLimitCountsTheChangeAndNotTheTable(t *testing.T) {
 		CREATE TRIGGER mark AFTER UPDATE ON pins FOR EACH ROW EXECUTE FUNCTION mark();
 		UPDATE pins SET note = '' WHERE id = 99`,
 	} {
-		obstacle := s.rehearse(sql).Obstacle
-		if obstacle == nil || !strings.Contains(obstacle.Reason, "of up to 100,000 rows") {
-			t.Errorf("%s: obstacle = %+v, want the limit", sql, obstacle)
+		s.migrate(sql)
+		s.undo(nil)
+		if got := clustertest.QueryText(t, s.url, checksumSQL); got != want || len(s.readOutcome().Named) > 0 {
+			t.Fatalf("%s: checksum = %s, want %s. Unreturned: %+v", sql, got, want, s.readOutcome().Named)
 		}
 		s.removeFiles()
 	}
