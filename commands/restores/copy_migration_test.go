@@ -26,18 +26,28 @@ func TestCopyFromBeforeAMigrationLeadsToItsChanges(t *testing.T) {
 	}{
 		"a dropped column": {ops.ColumnSet{"tags": {"note"}}, dropNote, "Restore note, ", "First add note again"},
 		"a changed column": {
-			ops.ColumnSet{"carts": {"column_1"}}, changeCarts, "Restore column_1, ", "#9 has changed carts.column_1.",
+			ops.ColumnSet{"carts": {"column_1"}},
+			changeCarts,
+			"Restore column_1, ",
+			"#9 has changed carts.column_1.",
 		},
 		"two columns": {
-			ops.ColumnSet{"carts": {"column_1", "column_2"}}, changeCarts, "Restore 2 columns, ", "carts.column_2",
+			ops.ColumnSet{"carts": {"column_1", "column_2"}},
+			changeCarts,
+			"Restore 2 columns, ",
+			"carts.column_2",
 		},
 		"a dropped table": {
 			ops.ColumnSet{"old": {ops.AnyName}},
 			func(l *fromcopy.Losses) { l.DroppedTables = []string{"public.old"} },
-			"Restore old, ", "#9 has dropped old.",
+			"Restore old, ",
+			"#9 has dropped old.",
 		},
 		"deleted rows": {
-			ops.ColumnSet{"tags": {ops.AnyName}}, changeCarts, "Restore tags, ", "#9 has changed the rows of tags.",
+			ops.ColumnSet{"tags": {ops.AnyName}},
+			changeCarts,
+			"Restore tags, ",
+			"#9 has changed the rows of tags.",
 		},
 		"unread code that drops":  {unread, dropNote, "Restore note, ", "tags.note"},
 		"unread code that writes": {unread, changeCarts, "", "cannot tell which differences are from #9"},

@@ -38,11 +38,12 @@ type Failure struct {
 	AppliedStatements int      // statements of this file that are committed
 	NothingRemains    bool     // certainly nothing of this file remains
 	InvalidIndexes    []string // that this file left
-	IsEndedWait       bool     `json:"-"`          // dbbot has stopped waiting for a table. Message and Hint are its own
-	HasStages         bool     `json:",omitempty"` // of an undo. What they have committed remains for the next one
-	IsInWork          bool     `json:",omitempty"` // the observer's work has failed, before the file's transaction
+	IsEndedWait       bool     `json:"-"` // dbbot has stopped waiting for a table. Message and Hint are its own
 	mayHaveCommitted  bool     // the failed statement commits while it runs
 	onlyIndexesRemain bool     // certainly nothing but InvalidIndexes remains
+
+	HasStages bool `json:",omitempty"` // of an undo. What they have committed remains for the next one
+	IsInWork  bool `json:",omitempty"` // the observer's work has failed, before the file's transaction
 }
 
 // reportFailure completes the failure, adds it to the report, and returns the error for people.

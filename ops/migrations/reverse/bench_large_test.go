@@ -15,7 +15,8 @@ import (
 )
 
 const touchSQL = `ALTER TABLE pages ADD edited_at timestamptz;
-	CREATE FUNCTION touch_page() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN NEW.edited_at := now(); RETURN NEW; END $$;
+	CREATE FUNCTION touch_page() RETURNS trigger LANGUAGE plpgsql
+		AS $$ BEGIN NEW.edited_at := now(); RETURN NEW; END $$;
 	CREATE TRIGGER touch_page BEFORE UPDATE ON pages FOR EACH ROW EXECUTE FUNCTION touch_page()`
 
 // The same work as that of dbbot, each in one transaction.

@@ -101,7 +101,7 @@ func (s *saver) hasSavedWrites(oid uint32, now tableWrites, values map[string]st
 	return deletes+updates <= s.savedWrites[oid] && growth == fmt.Sprint(inserts-deletes) && !isRewritten
 }
 
-// listComparisons returns the statements that fill the undo table, and that drop what the saving of a table has created.
+// listComparisons returns the statements that fill the undo table, and that drop the temporary objects of a table.
 func (s *saver) listComparisons(t SavedTable, index int) []string {
 	copyName := buildCopyName(index)
 	dropSQL := "DROP TABLE " + copyName

@@ -37,7 +37,8 @@ func (s SavedTable) getPagesPerPart() int64 { return max(s.PagesPerPart, minPage
 
 // buildIsInPartSQL returns a condition for a row t and a number part.
 func (s SavedTable) buildIsInPartSQL() string {
-	const inPartSQL = "t.ctid >= format('(%%s,0)', part * %d)::tid AND t.ctid < format('(%%s,0)', (part + 1) * %[1]d)::tid"
+	const inPartSQL = `t.ctid >= format('(%%s,0)', part * %d)::tid
+		AND t.ctid < format('(%%s,0)', (part + 1) * %[1]d)::tid`
 	return fmt.Sprintf(inPartSQL, s.getPagesPerPart())
 }
 
@@ -83,7 +84,8 @@ func (s SavedTable) listEarlyTables(index int) []string {
 		return statements
 	}
 
-	const copySQL = "CREATE /* dbbot */ TEMPORARY TABLE %s AS SELECT 0::bigint AS dbbot_part, * FROM (%s) b WITH NO DATA"
+	const copySQL = `CREATE /* dbbot */ TEMPORARY TABLE %s AS
+		SELECT 0::bigint AS dbbot_part, * FROM (%s) b WITH NO DATA`
 	return append(statements,
 		fmt.Sprintf(copySQL, buildCopyName(index), s.buildRowsSQL()),
 		"CREATE INDEX ON "+buildCopyName(index)+" (dbbot_part)")
@@ -118,9 +120,10 @@ const (
 func (s *saver) buildCatchUpSQL(t SavedTable, index int, firstSQL, lastSQL string) string {
 	var replacements string
 	if t.savesDroppedValuesEarly() {
-		valuesSQL := t.buildDroppedValuesSQL(func(c saved.Column) string { return "t." + c.Name + "::text" })
+		valuesSQL := t.buildDroppedValuesSQL(buildOldTextSQL)
 		rowsSQL := fmt.Sprintf("SELECT %s, %s FROM ONLY %s t", t.Name.FormatLiteral(), valuesSQL, t.Name)
-		replacements += fmt.Sprintf(replaceSQL, "values", s.table, t.BuildIsSavedSQL()+" AND n", rowsSQL, t.buildIsInPartSQL())
+		replacements += fmt.Sprintf(replaceSQL,
+			"values", s.table, t.BuildIsSavedSQL()+" AND n", rowsSQL, t.buildIsInPartSQL())
 	}
 	if t.isComparedWithEarlyCopy() {
 		replacements += fmt.Sprintf(replaceSQL,
@@ -233,5 +236,7 @@ func (s *saver) listEarlyComparisons(t SavedTable, index int) []string {
 		"DROP TABLE " + changed,
 	}
 }
+
+func buildOldTextSQL(c saved.Column) string { return buildTextSQL(c.Name) }
 
 func getNameAfter(c saved.Column) string { return c.NameAfter }

@@ -37,15 +37,19 @@ func TestWritesBetweenTheEarlyCopyAndTheLockAreSaved(t *testing.T) {
 	t.Parallel()
 	testkit.SkipIfShort(t)
 	for name, c := range map[string]struct{ sql, maintenance string }{
-		"dropped column":    {sql: "ALTER TABLE posts DROP title"},
-		"dropped table":     {sql: "DROP TABLE posts"},
-		"changed type":      {sql: "ALTER TABLE posts ALTER title TYPE varchar(3) USING title::varchar(3)"},
-		"emptied first":     {sql: "UPDATE posts SET title = NULL; ALTER TABLE posts DROP title"},
-		"truncated":         {sql: "TRUNCATE posts"},
-		"shortened table":   {sql: "DROP TABLE posts", maintenance: "VACUUM FREEZE posts"},
-		"rewritten table":   {sql: "ALTER TABLE posts DROP title", maintenance: "VACUUM FULL posts"},
-		"fill before drop":  {sql: "ALTER TABLE posts ADD name text; UPDATE posts SET name = title; ALTER TABLE posts DROP title"},
-		"rename and writes": {sql: "ALTER TABLE posts RENAME title TO name; DO $$ BEGIN UPDATE posts SET name = ''; END $$"},
+		"dropped column":  {sql: "ALTER TABLE posts DROP title"},
+		"dropped table":   {sql: "DROP TABLE posts"},
+		"changed type":    {sql: "ALTER TABLE posts ALTER title TYPE varchar(3) USING title::varchar(3)"},
+		"emptied first":   {sql: "UPDATE posts SET title = NULL; ALTER TABLE posts DROP title"},
+		"truncated":       {sql: "TRUNCATE posts"},
+		"shortened table": {sql: "DROP TABLE posts", maintenance: "VACUUM FREEZE posts"},
+		"rewritten table": {sql: "ALTER TABLE posts DROP title", maintenance: "VACUUM FULL posts"},
+		"fill before drop": {
+			sql: "ALTER TABLE posts ADD name text; UPDATE posts SET name = title; ALTER TABLE posts DROP title",
+		},
+		"rename and writes": {
+			sql: "ALTER TABLE posts RENAME title TO name; DO $$ BEGIN UPDATE posts SET name = ''; END $$",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newLargeShop(t, "")
@@ -143,7 +147,9 @@ func TestWritesThatTheTriggerMissesEndTheUndo(t *testing.T) {
 	testkit.SkipIfShort(t)
 	s := newLargeShop(t, "")
 	set := s.rehearse(`DO $$ BEGIN
-		IF EXISTS (SELECT FROM events WHERE name = 'z') THEN EXECUTE 'ALTER TABLE posts DISABLE TRIGGER ' || 'USER'; END IF;
+		IF EXISTS (SELECT FROM events WHERE name = 'z') THEN
+			EXECUTE 'ALTER TABLE posts DISABLE TRIGGER ' || 'USER';
+		END IF;
 		UPDATE posts SET likes = 0; END $$`)
 	clustertest.Exec(t, s.url, "INSERT INTO events VALUES ('z')")
 
@@ -187,9 +193,11 @@ func TestWritesThatOnlyTheRealRowsReachAreSaved(t *testing.T) {
 	t.Parallel()
 	testkit.SkipIfShort(t)
 	for name, sql := range map[string]string{
-		"loop":      "DO $$ BEGIN FOR i IN 1..(SELECT count(*) FROM labels) LOOP UPDATE posts SET likes = 0; END LOOP; END $$",
+		"loop": `DO $$ BEGIN
+			FOR i IN 1..(SELECT count(*) FROM labels) LOOP UPDATE posts SET likes = 0; END LOOP; END $$`,
 		"condition": "DO $$ BEGIN IF EXISTS (TABLE labels) THEN DELETE FROM posts WHERE id < 9; END IF; END $$",
-		"fill":      "ALTER TABLE posts ADD rank int; DO $$ BEGIN IF EXISTS (TABLE labels) THEN UPDATE posts SET rank = 1; END IF; END $$",
+		"fill": `ALTER TABLE posts ADD rank int;
+			DO $$ BEGIN IF EXISTS (TABLE labels) THEN UPDATE posts SET rank = 1; END IF; END $$`,
 		"function": `CREATE FUNCTION reset_post(int) RETURNS void LANGUAGE plpgsql
 			AS $$ BEGIN UPDATE posts SET likes = 0 WHERE id = $1; END $$;
 			SELECT reset_post(id) FROM labels`,

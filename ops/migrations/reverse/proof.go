@@ -122,7 +122,8 @@ func (p *proof) compareRows(ctx context.Context) error {
 		return err
 	}
 
-	if err := connect.ExecScript(ctx, p.conn, p.resetSQL, r.formatWithRows(r.describeRows(Choices{})), runDeferredSQL); err != nil {
+	reverseSQL := r.formatWithRows(r.describeRows(Choices{}))
+	if err := connect.ExecScript(ctx, p.conn, p.resetSQL, reverseSQL, runDeferredSQL); err != nil {
 		return &ops.Error{Message: "Its reverse failed on a copy of the rows.", Cause: err}
 	}
 	after, err := queryScript(ctx, p.conn, checksumsSQL)

@@ -212,7 +212,8 @@ func (r *Recorder) prepareRepeat() bool {
 
 // prepareRepeatWithTriggers is for a statement that changes more rows than its plan could know.
 func (r *Recorder) prepareRepeatWithTriggers() (isPossible bool) {
-	if slices.ContainsFunc(r.Tables, func(t SavedTable) bool { return t.isSavedByStatement() && !t.AllowsOwnTriggers }) {
+	needsStatements := func(t SavedTable) bool { return t.isSavedByStatement() && !t.AllowsOwnTriggers }
+	if slices.ContainsFunc(r.Tables, needsStatements) {
 		return false
 	}
 	r.useTriggersFor(SavedTable.isSavedByStatement)

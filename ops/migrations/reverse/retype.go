@@ -170,7 +170,8 @@ func castsThroughOtherType(column *pg.ColumnDef) bool {
 func (f fileWrites) onlyCasts(before, after *object) bool {
 	return !slices.ContainsFunc(f.all, func(e effects.Effect) bool {
 		isOfColumn := e.Name == ops.UnquoteName(before.Name) || e.Name == ops.UnquoteName(after.Name)
-		return e.Is(effects.Retype) && !e.KeepsValues && isOfColumn && isOfTable(e, before.nameTable(), after.nameTable())
+		computesValues := e.Is(effects.Retype) && !e.KeepsValues
+		return computesValues && isOfColumn && isOfTable(e, before.nameTable(), after.nameTable())
 	})
 }
 
@@ -233,7 +234,8 @@ func (r *Reverse) findRetypedColumn(before *object) (_ RetypedColumn, isRetyped 
 // buildAlterSQL uses the names from before the file. It takes the type, and the cast to it.
 func (r RetypedColumn) buildAlterSQL(declaration string, cast saved.Cast) statement {
 	const alterSQL = "ALTER TABLE %s ALTER COLUMN %s TYPE %s USING %s"
-	return statement{SQL: fmt.Sprintf(alterSQL, r.before.Facts.Table, r.before.Name, declaration, cast.Apply(r.before.Name))}
+	name := r.before.Name
+	return statement{SQL: fmt.Sprintf(alterSQL, r.before.Facts.Table, name, declaration, cast.Apply(name))}
 }
 
 // listRetypes returns the statements before and after the saved values. It skips inherited columns, and those that

@@ -53,7 +53,8 @@ func (c *counter) countUnfitRows(ctx context.Context, r *Reverse, rows saved.Row
 	found := saved.Count{Table: column.Table, Column: describeName(column.Column), Reason: saved.UnfitForType}
 	conditionSQL := r.Snapshot.BuildIsLaterSQL("t") + " AND " + c.buildIsLaterSQL("t")
 	if column.Labels == "" {
-		findSQL := fmt.Sprintf(findUnfitRowsSQL, column.Column, column.Table, conditionSQL, column.Cast.Apply("later.value"))
+		castSQL := column.Cast.Apply("later.value")
+		findSQL := fmt.Sprintf(findUnfitRowsSQL, column.Column, column.Table, conditionSQL, castSQL)
 		defer c.addSettings(saved.BuildBlockSQL(findSQL))()
 		return c.NameLiveRows(ctx, found, column.Table, "t.ctid = ANY (current_setting('dbbot.unfit')::tid[])")
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 // A dropped column of a large table is added and filled under another name. It gets its own name last, so that the
-// application never reads a missing value. It has its default from the beginning, for the rows that are added meanwhile.
+// application never reads a missing value. It has its default from the beginning, for the rows added meanwhile.
 
 // returningColumn has the statements of First that add a column, taken apart.
 type returningColumn struct {

@@ -66,7 +66,13 @@ func (r returningRule) isValidated() bool {
 }
 
 func nameTable(table *pg.RangeVar) saved.TableName {
-	return saved.TableName(sqltree.QuoteIdentifier(table.GetSchemaname()) + "." + sqltree.QuoteIdentifier(table.GetRelname()))
+	schema := sqltree.QuoteIdentifier(table.GetSchemaname())
+	return saved.TableName(schema + "." + sqltree.QuoteIdentifier(table.GetRelname()))
+}
+
+func parseTableName(name saved.TableName) *pg.RangeVar {
+	truncate := script.Parse([]byte("TRUNCATE " + name)).Statements[0].Node.GetTruncateStmt()
+	return truncate.Relations[0].GetRangeVar()
 }
 
 func (r *Reverse) listTablesWithRules() (names []string) {
@@ -78,7 +84,7 @@ func (r *Reverse) listTablesWithRules() (names []string) {
 	return names
 }
 
-// isOwnIndex reports whether a statement gives a dropped table an index whose name is free, and that needs nothing else.
+// isOwnIndex reports whether a statement gives a dropped table an index that needs nothing else, with a free name.
 func (s *stagedReverse) isOwnIndex(t saved.Table, sql string) bool {
 	rule, isRule := parseRule(sql)
 	name := rule.node.GetIndexStmt().GetIdxname()
@@ -147,7 +153,7 @@ func (s *stagedReverse) isParentReady(parent saved.TableName) bool {
 	return !isSaved && !getsKey && !isChanged && !s.castsColumnsOf(parent) && !s.renamesSomething()
 }
 
-// findPresentColumn takes and returns names without quotes. It returns "" if the column or its values are not there yet.
+// findPresentColumn takes and returns names without quotes. It is empty if the column or its values are missing.
 func (s *stagedReverse) findPresentColumn(table saved.TableName, name string) string {
 	t, isSaved := ops.Find(s.rows.Tables, func(t saved.Table) bool { return t.Name == table })
 	if !isSaved {
@@ -218,7 +224,7 @@ func (s *stagedReverse) planRule(rule returningRule) []string {
 	if t, isSaved := ops.Find(s.rows.Tables, func(t saved.Table) bool { return t.Name == table }); isSaved {
 		live = t.NameAfter
 	}
-	liveTable := script.Parse([]byte("TRUNCATE " + live)).Statements[0].Node.GetTruncateStmt().Relations[0].GetRangeVar()
+	liveTable := parseTableName(live)
 	name := sqltree.QuoteIdentifier(rule.constraint.GetConname())
 	alterSQL := "ALTER TABLE " + string(table)
 	temporary := s.nameTemporaryObject(string(table), name, rule.node.GetIndexStmt().GetIdxname(), columnBefore, "rule")
@@ -293,7 +299,8 @@ func (s *stagedReverse) planConstraint(rule returningRule, table *pg.RangeVar, n
 	prefill, _ := s.findPrefill(before)
 	for _, key := range prefill.Table.ListKeysWithActions() {
 		if key.ObjectKey == objectKey && s.rows.AppliesDeletions {
-			s.addBatches(prefill, "checking the rows of "+live.Describe(), string(live), prefill.ListOrphanStatements(key))
+			activity := "checking the rows of " + live.Describe()
+			s.addBatches(prefill, activity, string(live), prefill.ListOrphanStatements(key))
 		}
 	}
 	s.planValidation(live, name, s.rows.AppliesDeletions)

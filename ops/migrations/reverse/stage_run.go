@@ -55,7 +55,8 @@ func (u *UndoObserver) Prepare(ctx context.Context, conn *pgx.Conn, run lockwait
 	stages := u.staged.stages
 	if len(leftovers) > 0 {
 		locks := slices.Concat(ops.Map(stages, func(s stage) []lockwait.Lock { return s.locks })...)
-		stages = slices.Insert(stages, 0, stage{activity: "removing temporary objects", statements: leftovers, locks: locks})
+		removal := stage{activity: "removing temporary objects", statements: leftovers, locks: locks}
+		stages = slices.Insert(stages, 0, removal)
 	}
 
 	for _, s := range stages {

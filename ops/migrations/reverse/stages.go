@@ -144,7 +144,8 @@ func (s *stagedReverse) findCreation(key, continuation string) string {
 	if s.original.After[key] != "" {
 		return ""
 	}
-	sql, _ := ops.Find(s.final.First, func(sql string) bool { return strings.HasPrefix(sql, "CREATE "+key+continuation) })
+	beginning := "CREATE " + key + continuation
+	sql, _ := ops.Find(s.final.First, func(sql string) bool { return strings.HasPrefix(sql, beginning) })
 	return sql
 }
 

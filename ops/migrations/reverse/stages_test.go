@@ -22,7 +22,8 @@ func (s *shop) describeReturn() reverse.Return {
 
 func TestApplicationWritesBetweenTheBatchesOfAColumn(t *testing.T) {
 	s := newLargeShop(t, `ALTER TABLE posts ALTER title SET NOT NULL, ADD edits int DEFAULT 0;
-		CREATE FUNCTION count_post() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN NEW.edits := OLD.edits + 1; RETURN NEW; END $$;
+		CREATE FUNCTION count_post() RETURNS trigger LANGUAGE plpgsql
+			AS $$ BEGIN NEW.edits := OLD.edits + 1; RETURN NEW; END $$;
 		CREATE TRIGGER count_post BEFORE UPDATE ON posts FOR EACH ROW EXECUTE FUNCTION count_post()`)
 	s.migrate("ALTER TABLE posts DROP title, DROP likes")
 	insert := func(id string) {
@@ -32,7 +33,8 @@ func TestApplicationWritesBetweenTheBatchesOfAColumn(t *testing.T) {
 	insert("1000")
 
 	s.runOnceAt("undo batch", func() {
-		const columnsSQL = "SELECT count(*)::text FROM pg_attribute WHERE attrelid = 'posts'::regclass AND attname = 'title'"
+		const columnsSQL = `SELECT count(*)::text FROM pg_attribute
+			WHERE attrelid = 'posts'::regclass AND attname = 'title'`
 		if clustertest.QueryText(t, s.url, columnsSQL) != "0" {
 			t.Error("the column has its name before its values")
 		}
@@ -79,7 +81,8 @@ func TestTemporaryColumnGoesWithItsSavedValues(t *testing.T) {
 	}
 
 	s.expectCompleteRehearsal()
-	testkit.FailOnError(t, s.service.DropExpiredUndoTables(t.Context(), "shop", time.Now().Add(saved.UndoTTL+time.Hour)))
+	nextWeek := time.Now().Add(saved.UndoTTL + time.Hour)
+	testkit.FailOnError(t, s.service.DropExpiredUndoTables(t.Context(), "shop", nextWeek))
 	s.expectNoTemporaryObjects()
 }
 
@@ -113,7 +116,7 @@ func TestTablesThatATemporaryColumnWouldHarmReturnInOneTransaction(t *testing.T)
 		"ordinary":        {"", true},
 		"published":       {"CREATE PUBLICATION feed FOR TABLE posts", false},
 		"unchecked check": {"ALTER TABLE posts ADD CHECK (likes > 0) NOT VALID", false},
-		"domain":          {"CREATE DOMAIN name AS text CHECK (VALUE <> ''); ALTER TABLE posts ALTER title TYPE public.name", false},
+		"domain":          {"CREATE DOMAIN word AS text; ALTER TABLE posts ALTER title TYPE word", false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newLargeShop(t, c.setup)
@@ -131,8 +134,8 @@ func TestTablesThatATemporaryColumnWouldHarmReturnInOneTransaction(t *testing.T)
 
 func TestIndexesAndConstraintsOfALargeTableNeedNoLongLock(t *testing.T) {
 	testkit.SkipIfShort(t)
-	s := newLargeShop(t, `ALTER TABLE posts ADD author int REFERENCES customers, ADD CONSTRAINT one_title UNIQUE (title),
-			ADD CONSTRAINT liked CHECK (likes > 0);
+	s := newLargeShop(t, `ALTER TABLE posts ADD author int REFERENCES customers,
+			ADD CONSTRAINT one_title UNIQUE (title), ADD CONSTRAINT liked CHECK (likes > 0);
 		CREATE INDEX by_likes ON posts (likes)`)
 	s.migrate(`DROP INDEX by_likes; ALTER TABLE posts DROP CONSTRAINT one_title, DROP CONSTRAINT liked,
 		DROP CONSTRAINT posts_author_fkey, ALTER likes DROP NOT NULL`)

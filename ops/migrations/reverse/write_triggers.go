@@ -72,7 +72,8 @@ BEGIN
 	LOOP
 		EXECUTE format('CREATE TRIGGER %[2]s_%%s AFTER %%1$s ON %%s %%s
 			WHEN (pg_backend_pid() = %%s AND SESSION_USER = %%L) EXECUTE FUNCTION %[3]s(%%5$L)', event, %[1]s,
-			CASE WHEN is_inherited THEN 'FOR EACH ROW' ELSE 'REFERENCING ' || tables END, pg_backend_pid(), SESSION_USER);
+			CASE WHEN is_inherited THEN 'FOR EACH ROW' ELSE 'REFERENCING ' || tables END,
+			pg_backend_pid(), SESSION_USER);
 		EXECUTE format('ALTER TABLE ONLY %%s ENABLE ALWAYS TRIGGER %[2]s_%%s', %[1]s, event);
 	END LOOP;
 END`
@@ -81,7 +82,7 @@ END`
 func (s *saver) buildTriggersSQL(t SavedTable, index int) string {
 	name := s.nameWrites(index)
 	function := saved.Schema + "." + name
-	valuesSQL := joinMapped(t.listCopiedColumns(), ", ", func(c saved.Column) string { return "t." + c.Name + "::text" })
+	valuesSQL := joinMapped(t.listCopiedColumns(), ", ", buildOldTextSQL)
 	buildFunctionSQL := func(oldSQL, newSQL string) string {
 		bodySQL := ops.QuoteLiteral(fmt.Sprintf(triggerBodySQL, name, valuesSQL, oldSQL, newSQL))
 		return ops.QuoteLiteral(fmt.Sprintf(triggerFunctionSQL, function, formatCurrentSettings(), bodySQL))
@@ -115,8 +116,9 @@ func (s *saver) listTriggerComparisons(t SavedTable, index int) []string {
 		SELECT sum(dbbot_sign) AS dbbot_version, %s FROM %s GROUP BY %[1]s HAVING sum(dbbot_sign) <> 0) `
 	const beforeSQL = "(SELECT * FROM remaining WHERE dbbot_version < 0)"
 	const afterSQL = "(SELECT dbbot_version AS xmin, * FROM remaining WHERE dbbot_version > 0)"
+	comparisonSQL := s.buildComparisonSQL(t, beforeSQL, t.buildFullJoinSQL(afterSQL))
 	return []string{
-		fmt.Sprintf(remainingSQL, columnsSQL, writes) + s.buildComparisonSQL(t, beforeSQL, t.buildFullJoinSQL(afterSQL)),
+		fmt.Sprintf(remainingSQL, columnsSQL, writes) + comparisonSQL,
 		fmt.Sprintf("SELECT /* dbbot */ count(*) AS versions_%d FROM %s", s.findOID(t), writes),
 		"DROP TABLE " + writes,
 	}

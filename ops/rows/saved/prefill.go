@@ -63,7 +63,7 @@ func (p Prefill) withoutTriggers(statements ...string) []string {
 	return slices.Concat(disables, statements, enables)
 }
 
-// ListFillStatements returns a batch of the undo table. It skips the rows that have their values, so it can be repeated.
+// ListFillStatements returns a batch of the undo table. It skips the filled rows, so it can be repeated.
 func (p Prefill) ListFillStatements(r Rows, conditionSQL string) []string {
 	const fillSQL = `UPDATE ONLY %s t SET
 %s
@@ -85,7 +85,8 @@ FROM %s AND k.was IS NOT NULL AND k.became IS NOT NULL
 }
 
 func (p Prefill) buildIsFilledSQL(columns []Column) string {
-	return joinMapped(columns, " AND ", func(c Column) string { return p.describeLiveTable().buildHasValueSQL(c, "was") })
+	t := p.describeLiveTable()
+	return joinMapped(columns, " AND ", func(c Column) string { return t.buildHasValueSQL(c, "was") })
 }
 
 // ListDefaultStatements returns a batch of the table itself, which gives the newer rows the default of a column.
@@ -113,8 +114,9 @@ func (p Prefill) ListOrphanStatements(key ForeignKey) []string {
 	const orphansSQL = "UPDATE ONLY %s t SET %s = NULL\nWHERE %s\n  AND (%s) IS NOT NULL\n" +
 		"  AND NOT EXISTS (SELECT FROM %s p WHERE %s OFFSET 0)"
 	values := qualify("t", names)
+	refersSQL := key.buildReferenceSQL(values, qualify("p", key.ReferencedColumns))
 	sql := fmt.Sprintf(orphansSQL, p.Table.NameAfter, strings.Join(names, " = NULL, "), BuildIsInBatchSQL("t"),
-		strings.Join(values, ", "), key.ReferencedTable, key.buildReferenceSQL(values, qualify("p", key.ReferencedColumns)))
+		strings.Join(values, ", "), key.ReferencedTable, refersSQL)
 	return p.withoutTriggers(sql, relation.RunDeferredTriggersSQL)
 }
 
@@ -142,8 +144,8 @@ func (r Rows) BuildRefillSQL(t Table) (refillSQL, isReturnedSQL string) {
 	return r.buildInsertSQL(t), t.BuildIsSavedSQL()
 }
 
-// ListForgetStatements removes the saved rows that meet a condition. A DELETE of so many rows would slow down each later
-// statement of the transaction.
+// ListForgetStatements removes the saved rows that meet a condition. A DELETE of so many rows would slow down each
+// later statement of the transaction.
 func (r Rows) ListForgetStatements(conditions []string) []string {
 	const keepSQL = "CREATE TEMPORARY TABLE dbbot_remaining ON COMMIT DROP AS SELECT * FROM %s k\nWHERE NOT (%s)"
 	return []string{

@@ -73,7 +73,8 @@ func (r Rows) ListReturnStatements() []string {
 func (t Table) listTriggerSwitches(name TableName) (disables, enables []string) {
 	for _, trigger := range t.Triggers {
 		disables = append(disables, fmt.Sprintf("ALTER TABLE ONLY %s DISABLE TRIGGER %s", name, trigger.Name))
-		enables = append(enables, fmt.Sprintf("ALTER TABLE ONLY %s %s TRIGGER %s", name, trigger.EnableSQL, trigger.Name))
+		enables = append(enables,
+			fmt.Sprintf("ALTER TABLE ONLY %s %s TRIGGER %s", name, trigger.EnableSQL, trigger.Name))
 	}
 	return disables, enables
 }

@@ -37,7 +37,7 @@ func (s Snapshot) Widen() Snapshot {
 	return Snapshot(first + ":" + first + ":")
 }
 
-// FindFirstTransaction returns the oldest transaction that had not ended, as an xid. It is empty for the empty snapshot.
+// FindFirstTransaction returns the oldest transaction that had not ended, as an xid. The empty snapshot has none.
 func (s Snapshot) FindFirstTransaction() string {
 	text, _, _ := strings.Cut(string(s), ":")
 	withEpoch, err := strconv.ParseUint(text, 10, 64)
