@@ -68,7 +68,13 @@ func listRetypedColumns(ctx context.Context, conn *pgx.Conn, reset []string, fil
 			file.Before[o.Parent].Kind == kindTable
 	}
 
-	for _, before := range file.Before.list(isRetyped) {
+	retyped := file.Before.list(isRetyped)
+	if len(retyped) == 0 {
+		return nil, nil
+	}
+
+	writes := readWrites(file)
+	for _, before := range retyped {
 		after := later[before.ID]
 		column := RetypedColumn{
 			Table:   after.nameTable(),
@@ -79,7 +85,7 @@ func listRetypedColumns(ctx context.Context, conn *pgx.Conn, reset []string, fil
 			typeAfter:   after.Facts.Type,
 			isEnumAfter: file.After.findEnum(after) != nil,
 		}
-		column.keepsValues = readWrites(file).onlyCasts(before, after)
+		column.keepsValues = writes.onlyCasts(before, after)
 
 		if enum := file.Before.findEnum(before); enum != nil {
 			_, labels, _ := strings.Cut(enum.CreateSQL, " AS ENUM (")

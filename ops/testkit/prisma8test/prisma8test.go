@@ -1,5 +1,5 @@
 // Package prisma8test writes projects in the formats of Prisma 8, for tests that need no Node.js. A CLI lets Prisma
-// itself write them.
+// itself write them. Read prisma8test.go first.
 package prisma8test
 
 import (
