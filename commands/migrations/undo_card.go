@@ -79,7 +79,7 @@ func (m *migrationPreview) adaptReviewToUndo() {
 				m.undo.breaksNewerCode = m.undo.breaksNewerCode || f.Level != lint.Note
 				continue
 			}
-			if f.LosesData || f.Rule == "password-in-file" || m.isAboutSavedValues(f) {
+			if f.LosesData || f.Rule == "password-in-file" || m.isAboutSavedValues(f) || m.isAboutFilledColumn(f) {
 				continue
 			}
 			f.SaferSQL = ""

@@ -2,6 +2,8 @@ package migrations
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -93,6 +95,17 @@ func (m migrationPreview) clearWorkOfStages(step int, described reverse.Return) 
 		m.WorkByStep[step][i] = work
 	}
 	return firstLocking
+}
+
+// isAboutFilledColumn is true for a finding about the NOT NULL of a column that the stages fill. The linter loses its
+// values at the rename.
+func (m migrationPreview) isAboutFilledColumn(f lint.Finding) bool {
+	statements := m.steps[f.Step].Script.Statements
+	if f.Statement < 0 || f.Statement >= len(statements) || f.Holder != nil {
+		return false
+	}
+	sql := strings.TrimSuffix(strings.TrimSpace(statements[f.Statement].Text), ";")
+	return slices.Contains(m.describeReturn(f.Step).NotNullSQL, sql)
 }
 
 // hasStages reports whether a step of an undo commits some work before its transaction.

@@ -23,6 +23,8 @@ func beginLargeUndoConversation(t *testing.T) *worldtest.Conversation {
 func approveUndo(c *worldtest.Conversation, icon, result string) {
 	c.T.Helper()
 	c.PlaySteps(
+		"bot to everyone in the thread: The full plan is in this file. …",
+		"bot to everyone in the thread: [plan-4.txt]",
 		"lee clicks Approve",
 		"bot to lee in a form: Approve #4 …",
 		"lee writes: shop",
@@ -46,8 +48,7 @@ func TestDroppedColumnOfLargeTableReturnsWithoutWarningOfLocks(t *testing.T) {
 		"ana> /db undo 3 shop",
 		"bot to everyone, finally: ✋ Undo …\n@U0ANA requests this for shop (production).\nValues: … "+
 			"The values return in batches, while the application goes on. … "+
-			"A prepared SELECT * on it fails once at the start, and once at the end. … Request #4 · pending …",
-		"bot to everyone in the thread: … No linter warnings. … CREATE INDEX CONCURRENTLY …")
+			"A prepared SELECT * on it fails once at the start, and once at the end. … Request #4 · pending …")
 	approveUndo(c, "✅", "The schema changes are taken back.")
 	c.PlaySteps("the shop says 39996 to: SELECT count(*)::text FROM carts WHERE note = id::text")
 }
@@ -65,9 +66,7 @@ func TestBlockInLargeTableIsUndoneInBatches(t *testing.T) {
 		"the shop runs: UPDATE carts SET cents = -1 WHERE id = 5",
 		"ana> /db undo 3 shop",
 		"bot to everyone, finally: ✋ Undo … Undo does not return 1 row of carts, because of later writes: 5. … "+
-			"The values return in batches, while the application goes on. … Request #4 · pending …",
-		"bot to everyone in the thread: The full plan is in this file. …",
-		"bot to everyone in the thread: [plan-4.txt]")
+			"The values return in batches, while the application goes on. … Request #4 · pending …")
 	approveUndo(c, "🟠", "It has returned the old values to 39,999 rows of carts.")
 	c.PlaySteps("the shop says 39999 to: SELECT count(*)::text FROM carts WHERE cents = id")
 }

@@ -195,6 +195,7 @@ func (s *stagedReverse) format() string {
 type Return struct {
 	FilledTables []saved.TableName // get temporary columns
 	AddedBytes   int64             // by which they may grow, because each row is written again
+	NotNullSQL   []string          // the statements about those columns that the stages have proved
 	HasBatches   bool
 	HasStages    bool
 
@@ -215,9 +216,14 @@ func (r *Reverse) DescribeReturn(choices Choices) Return {
 		described.LockingStatements = len(script.Parse([]byte(s.final.formatWithRows(s.rows) + "COMMIT")).Statements)
 	}
 	for _, t := range r.Tables {
-		if _, isFilled := s.findPrefill(t.Name); isFilled {
-			described.FilledTables = append(described.FilledTables, t.Name)
-			described.AddedBytes += t.Bytes
+		prefill, isFilled := s.findPrefill(t.Name)
+		if !isFilled {
+			continue
+		}
+		described.FilledTables = append(described.FilledTables, t.Name)
+		described.AddedBytes += t.Bytes
+		for _, c := range prefill.Columns {
+			described.NotNullSQL = append(described.NotNullSQL, buildNotNullSQL(t.Name, c))
 		}
 	}
 	if s.returnsBatches {

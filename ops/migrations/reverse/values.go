@@ -105,7 +105,7 @@ func (r *Reverse) tolerateMissingValues(sql string) string {
 	for _, t := range r.Tables {
 		alterSQL := "ALTER TABLE " + string(t.Name)
 		for _, c := range r.listRequiredUniqueColumns(t) {
-			if sql == alterSQL+" ALTER COLUMN "+c.Name+" SET NOT NULL" {
+			if sql == buildNotNullSQL(t.Name, c) {
 				return buildFallbackSQL(sql, "not_null_violation", "NULL")
 			}
 
@@ -116,6 +116,10 @@ func (r *Reverse) tolerateMissingValues(sql string) string {
 		}
 	}
 	return sql
+}
+
+func buildNotNullSQL(table saved.TableName, c saved.Column) string {
+	return "ALTER TABLE " + string(table) + " ALTER COLUMN " + c.Name + " SET NOT NULL"
 }
 
 // listRequiredUniqueColumns returns the dropped columns that need a value of their own in each newer row.
