@@ -30,7 +30,7 @@ const (
 
 // BenchmarkDroppedColumn drops and returns a column with dbbot and with psql, beside a writer of random rows.
 func BenchmarkDroppedColumn(b *testing.B) {
-	large := clustertest.BenchmarkSize(1_400_000, 40_000)
+	large := clustertest.BenchmarkSize(1_500_000, 40_000)
 	for _, c := range []struct {
 		rows       int
 		hasTrigger bool
