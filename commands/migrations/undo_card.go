@@ -95,17 +95,26 @@ func (m *migrationPreview) adaptReviewToUndo() {
 
 // isAboutSavedValues is true for a finding about the statements that return values, unless they would fail or wait.
 func (m migrationPreview) isAboutSavedValues(f lint.Finding) bool {
-	statements := m.steps[f.Step].Script.Statements
-	if f.Statement < 0 || f.Statement >= len(statements) || f.PredictsRefusal() || f.Holder != nil {
+	if !m.isAboutOwnStatement(f) || f.PredictsRefusal() {
 		return false
 	}
 	return m.returnsValues(f.Step, f.Statement)
 }
 
+// isAboutOwnStatement is false for a finding about a whole file, or about another session that holds a lock.
+func (m migrationPreview) isAboutOwnStatement(f lint.Finding) bool {
+	statements := m.steps[f.Step].Script.Statements
+	return f.Statement >= 0 && f.Statement < len(statements) && f.Holder == nil
+}
+
+// trimStatement returns the SQL of a statement as the reverse stores it, without its semicolon.
+func (m migrationPreview) trimStatement(step, statement int) string {
+	return strings.TrimSuffix(strings.TrimSpace(m.steps[step].Script.Statements[statement].Text), ";")
+}
+
 func (m migrationPreview) returnsValues(step, statement int) bool {
 	_, file, _ := m.undo.stored.find(m.steps[step].Step.Migration.Name)
-	sql := strings.TrimSuffix(strings.TrimSpace(m.steps[step].Script.Statements[statement].Text), ";")
-	return !strings.Contains(file.Reverse.FormatSchemaSQL(), sql)
+	return !strings.Contains(file.Reverse.FormatSchemaSQL(), m.trimStatement(step, statement))
 }
 
 // minStatedRowTime is the shortest lock on the returning rows of which the card warns.

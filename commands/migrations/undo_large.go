@@ -3,7 +3,6 @@ package migrations
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -100,12 +99,10 @@ func (m migrationPreview) clearWorkOfStages(step int, described reverse.Return) 
 // isAboutFilledColumn is true for a finding about the NOT NULL of a column that the stages fill. The linter loses its
 // values at the rename.
 func (m migrationPreview) isAboutFilledColumn(f lint.Finding) bool {
-	statements := m.steps[f.Step].Script.Statements
-	if f.Statement < 0 || f.Statement >= len(statements) || f.Holder != nil {
+	if !m.isAboutOwnStatement(f) {
 		return false
 	}
-	sql := strings.TrimSuffix(strings.TrimSpace(statements[f.Statement].Text), ";")
-	return slices.Contains(m.describeReturn(f.Step).NotNullSQL, sql)
+	return slices.Contains(m.describeReturn(f.Step).NotNullSQL, m.trimStatement(f.Step, f.Statement))
 }
 
 // hasStages reports whether a step of an undo commits some work before its transaction.
