@@ -192,8 +192,12 @@ func TestInitAsksForAuditKeyOfExistingTables(t *testing.T) {
 		t.Fatal(err)
 	}
 	store.Close()
-	if output := n.runInit(t, "\n"); !strings.Contains(output, "needs its own key") || programtest.FileExists(n.dir) {
+	output := n.runInit(t, "\n")
+	if !strings.Contains(output, "needs its own key") || programtest.FileExists(n.dir) {
 		t.Errorf("want a refusal and no folder without the key, got:\n%s", output)
+	}
+	if words := strings.Join(strings.Fields(output), " "); !strings.Contains(words, "deletes all its records") {
+		t.Errorf("want a hint that names what its command deletes, got:\n%s", output)
 	}
 	n.runInit(t, "\n0123456789abcdef0123456789abcdee\n"+programtest.AuditKey+"\n")
 	if got := strings.TrimSpace(n.readFile(t, "credentials/DBBOT_AUDIT_KEY")); got != programtest.AuditKey {

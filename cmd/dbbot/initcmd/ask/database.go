@@ -11,15 +11,12 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/initcmd/inspect"
 	"github.com/dbbot/dbbot/cmd/dbbot/initcmd/plan"
 	"github.com/dbbot/dbbot/cmd/dbbot/initcmd/prompt"
 	"github.com/dbbot/dbbot/cmd/dbbot/initcmd/wish"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
-	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
-	"github.com/dbbot/dbbot/ops/pg/connect"
-	"github.com/dbbot/dbbot/ops/rules/audit"
-	"github.com/dbbot/dbbot/ops/state/storage"
 	"github.com/dbbot/dbbot/ops/text/hostvar"
 )
 
@@ -83,33 +80,26 @@ func ChooseHealthEndpoints(p prompt.Prompter, database string) []string {
 
 // ChooseAuditKey returns the key that signs the audit record. If the database already has dbbot's tables, the key must
 // be the one with which they began.
-func ChooseAuditKey(ctx context.Context, p prompt.Prompter, dsn ops.Secret) (string, error) {
+func ChooseAuditKey(ctx context.Context, p prompt.Prompter, owner wish.Login) (string, error) {
 	if given, err := terminal.ReadSecretVariable(p.Process, hostvar.AuditKey); given != "" || err != nil {
 		return given.Reveal(), err
 	}
-	conn, err := connect.Open(ctx, connect.Options{URL: dsn})
-	if err != nil {
-		return "", err
-	}
-	defer connect.Close(conn)
-	hasAuditTable := false
-	err = conn.QueryRow(ctx, "SELECT pg_catalog.to_regclass('dbbot.audit') IS NOT NULL").Scan(&hasAuditTable)
-	if err != nil || !hasAuditTable {
+	hasAuditLog, err := inspect.HasAuditLog(ctx, owner)
+	if err != nil || !hasAuditLog {
 		return rand.Text() + rand.Text(), err
 	}
+
 	for {
 		answer := p.ReadSecret("Another dbbot has its tables in this database. " +
 			"Type its key, which is in its file credentials/DBBOT_AUDIT_KEY:")
 		if answer == "" {
 			return "", terminal.NewUsageError(
 				"This database has the audit log of another dbbot, which needs its own key.",
-				"Set DBBOT_AUDIT_KEY to that key. "+
-					"If nobody needs that audit log, run DROP SCHEMA dbbot CASCADE; and start again.")
+				"Set DBBOT_AUDIT_KEY to that key. If nobody uses that dbbot any more, you can run "+
+					"DROP SCHEMA dbbot CASCADE; and start again. That deletes all its records for good: "+
+					"the audit log, requests, schedules, alarms and what it needs for Undo.")
 		}
-		key, err := audit.NewKey(answer)
-		if err == nil {
-			err = storage.CheckAuditKey(ctx, conn, key)
-		}
+		err := inspect.TryAuditKey(ctx, owner, answer)
 		if err == nil {
 			return answer.Reveal(), nil
 		}

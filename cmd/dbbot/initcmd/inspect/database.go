@@ -15,6 +15,8 @@ import (
 	"github.com/dbbot/dbbot/ops/migrations/history"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/pg/connect"
+	"github.com/dbbot/dbbot/ops/rules/audit"
+	"github.com/dbbot/dbbot/ops/state/storage"
 )
 
 // Open connects without a pooler.
@@ -63,6 +65,27 @@ func ReadStatistics(ctx context.Context, login wish.Login) (statistics plan.Stat
 		EXISTS (SELECT FROM pg_catalog.pg_extension WHERE extname = 'pg_stat_statements')`
 	err := queryRow(ctx, login, sql, &statistics.IsLoaded, &statistics.HasExtension)
 	return statistics, err
+}
+
+// HasAuditLog reports whether a dbbot has its tables in the database.
+func HasAuditLog(ctx context.Context, owner wish.Login) (exists bool, _ error) {
+	err := queryRow(ctx, owner, "SELECT pg_catalog.to_regclass('dbbot.audit') IS NOT NULL", &exists)
+	return exists, err
+}
+
+// TryAuditKey returns why a key does not fit the audit log in the database.
+func TryAuditKey(ctx context.Context, owner wish.Login, secret ops.Secret) error {
+	key, err := audit.NewKey(secret)
+	if err != nil {
+		return err
+	}
+
+	conn, err := Open(ctx, owner)
+	if err != nil {
+		return err
+	}
+	defer connect.Close(conn)
+	return storage.CheckAuditKey(ctx, conn, key)
 }
 
 // ListWithoutStatistics finds the databases that have not got pg_stat_statements together with the roles.
