@@ -49,7 +49,7 @@ func (dr databaseRounds) configure(ctx context.Context) error {
 
 	// At a terminal, the menu offers what a configured database lacks.
 	isLeftToMenu := dr.prompt.IsInteractive() && !d.IsNew()
-	if d.Migrations == nil && (!isLeftToMenu || dr.flags.namesMigrations()) {
+	if d.Migrations == nil && (!isLeftToMenu || dr.flags.getMigrationFlags().NamesMigrations()) {
 		if d.NewMigrations, err = dr.migrations.ChooseForDatabase(ctx, d, found); err != nil {
 			return err
 		}
@@ -95,7 +95,7 @@ func (dr databaseRounds) propose(ctx context.Context, d wish.Database) (none pla
 		return none, err
 	}
 	if dr.folder.Config.Audit.Key == "" && d.AuditKey == "" {
-		if d.AuditKey, err = ask.ChooseAuditKey(ctx, dr.prompt, d.Owner.URL); err != nil {
+		if d.AuditKey, err = ask.ChooseAuditKey(ctx, dr.prompt, d.Owner); err != nil {
 			return none, err
 		}
 	}

@@ -69,10 +69,11 @@ func (s *setup) listRequiredFeatures() []feature {
 }
 
 func (s *setup) listDatabaseFeatures() []feature {
+	isNamed := s.flags.getMigrationFlags().NamesMigrations()
 	return []feature{{
 		name:        "migrations",
 		description: "review and run the migrations of your repository",
-		isRequested: s.selection.hasAll && s.flags.namesMigrations(), // otherwise, they came with the address
+		isRequested: s.selection.hasAll && isNamed, // otherwise, they came with the address
 		isOffered:   func() bool { return plan.LacksMigrations(s.selection.findMain().Database) },
 		add:         s.databases.addMigrations,
 		variables: []featureVariable{

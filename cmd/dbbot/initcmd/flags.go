@@ -87,7 +87,9 @@ func (c Command) checkFlags(advisor hostvar.Advisor) error {
 
 func (c Command) namesDatabase() bool { return c.Name != "" || c.Environment != "" }
 
-func (c Command) namesMigrations() bool { return c.Migrations != "" || c.Repository != "" }
+func (c Command) getMigrationFlags() ask.MigrationFlags {
+	return ask.MigrationFlags{Folder: c.Migrations, Repository: c.Repository, Name: c.Name}
+}
 
 // hasFlagsForOneDatabase reports the flags with which a script must give an address.
 func (c Command) hasFlagsForOneDatabase() bool {

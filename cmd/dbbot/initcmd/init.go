@@ -192,8 +192,7 @@ func newSetup(c Command, folder *installation.Folder, p prompt.Prompter) *setup 
 	addresses := ask.NewAddresses(folder, p)
 	team := ask.NewTeam(folder, p, ask.TeamFlags{App: c.App, Lead: c.Lead, Operator: c.Operator, Channel: c.Channel})
 	team.Wish.BreakGlass = c.BreakGlass
-	migrationFlags := ask.MigrationFlags{Folder: c.Migrations, Repository: c.Repository, Name: c.Name}
-	migrations := ask.NewMigrations(folder, p, migrationFlags)
+	migrations := ask.NewMigrations(folder, p, c.getMigrationFlags())
 	summary := ask.Summary{
 		Folder:     folder,
 		Prompt:     p,

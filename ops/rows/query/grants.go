@@ -23,6 +23,8 @@ type Grants struct {
 	Revoked    []string // as table.column
 	Hidden     []string // as table.column; only of the tables that the statements change
 
+	ColumnRevocations []string `json:"-"` // the statements that take single columns away
+
 	SystemID, NeonTimeline, DatabaseName string `json:"-"` // where they were planned
 }
 
@@ -121,7 +123,9 @@ func (g *Grants) addTable(table Table) {
 		g.Statements = append(g.Statements, fmt.Sprintf("REVOKE SELECT ON %s FROM %s;", table.sqlName(), role))
 	} else if len(toRevoke) > 0 {
 		const format = "REVOKE SELECT (%s) ON %s FROM %s;"
-		g.Statements = append(g.Statements, fmt.Sprintf(format, sqltree.QuoteIdentifiers(toRevoke), table.sqlName(), role))
+		revocation := fmt.Sprintf(format, sqltree.QuoteIdentifiers(toRevoke), table.sqlName(), role)
+		g.Statements = append(g.Statements, revocation)
+		g.ColumnRevocations = append(g.ColumnRevocations, revocation)
 	}
 	if len(toGrant) > 0 {
 		const format = "GRANT SELECT (%s) ON %s TO %s;"

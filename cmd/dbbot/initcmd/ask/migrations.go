@@ -29,7 +29,7 @@ const (
 // MigrationFlags say where the migrations are, and for which database.
 type MigrationFlags struct{ Folder, Repository, Name string }
 
-func (mf MigrationFlags) namesMigrations() bool { return mf.Folder != "" || mf.Repository != "" }
+func (mf MigrationFlags) NamesMigrations() bool { return mf.Folder != "" || mf.Repository != "" }
 
 // Migrations searches for an application's migrations, and remembers what it learns about the repository.
 type Migrations struct {
@@ -84,7 +84,7 @@ func (m *Migrations) needsMigrations() bool {
 	switch {
 	case m.AreWanted || len(m.folder.Config.Databases) == 0:
 		return true
-	case m.prompt.IsInteractive() && !m.Flags.namesMigrations(): // the menu offers them
+	case m.prompt.IsInteractive() && !m.Flags.NamesMigrations(): // the menu offers them
 		return false
 	}
 

@@ -84,11 +84,8 @@ func (e *Executor) grantColumns(ctx context.Context, a plan.GrantColumns) error 
 func (e *Executor) revokeHiddenColumns(ctx context.Context, a plan.RevokeHiddenColumns) error {
 	service := query.NewService(e.folder.Config.QueryDatabases())
 	grants, err := service.PlanGrants(ctx, a.Database)
-	grants.Statements = ops.Filter(grants.Statements, func(sql string) bool {
-		return strings.HasPrefix(sql, "REVOKE SELECT (")
-	})
-	if err != nil || len(grants.Statements) == 0 {
+	if err != nil || len(grants.ColumnRevocations) == 0 {
 		return err
 	}
-	return service.ApplyGrants(ctx, a.Database, grants)
+	return service.ApplyGrants(ctx, a.Database, query.Grants{Statements: grants.ColumnRevocations})
 }

@@ -33,7 +33,8 @@ func ListAddressesByDuty(d config.Database) map[string]ops.Secret {
 }
 
 func ListAddresses(d config.Database) []ops.Secret {
-	all := []ops.Secret{d.URL, d.MigrateURL, d.BackupURL, d.RestoreURL, d.QueryURL}
+	byDuty := ListAddressesByDuty(d)
+	all := append(ops.Map(Duties, func(duty string) ops.Secret { return byDuty[duty] }), d.QueryURL)
 	return slices.Compact(ops.Filter(all, func(url ops.Secret) bool { return url != "" }))
 }
 

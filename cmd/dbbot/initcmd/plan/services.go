@@ -102,7 +102,7 @@ func ReplaceToken(s State, value ops.Secret, state token.State) Plan {
 func SaveSecretsOfShell(s State, variables ops.Variables) Plan {
 	var unsaved []string
 	secrets := map[string]string{}
-	tokens := findNeededTokens(s.Config)
+	tokens := s.findNeededTokens()
 	for _, name := range slices.Sorted(maps.Keys(variables)) {
 		isNeeded, isToken := tokens[name]
 		switch {
@@ -125,12 +125,8 @@ func SaveSecretsOfShell(s State, variables ops.Variables) Plan {
 const GitKeyVariable = "GIT_SSH_KEY"
 
 // findNeededTokens has an entry for each secret that init may save. It is true if the configuration uses its service.
-func findNeededTokens(cfg config.Config) map[string]bool {
-	hasProvider := func(prefix string) bool {
-		return slices.ContainsFunc(cfg.Databases, func(d config.Database) bool {
-			return strings.HasPrefix(d.Provider, prefix)
-		})
-	}
+func (s State) findNeededTokens() map[string]bool {
+	cfg := s.Config
 	hasRepository := slices.ContainsFunc(cfg.Databases, func(d config.Database) bool {
 		return d.Migrations != nil && d.Migrations.Git != nil
 	})
@@ -138,8 +134,8 @@ func findNeededTokens(cfg config.Config) map[string]bool {
 	return map[string]bool{
 		hostvar.GitToken:        hasRepository,
 		GitKeyVariable:          hasRepository,
-		hostvar.NeonKey:         hasProvider("neon://"),
-		"SUPABASE_ACCESS_TOKEN": hasProvider("supabase://"),
+		hostvar.NeonKey:         s.UsesNeonAPI(),
+		"SUPABASE_ACCESS_TOKEN": s.hasProvider("supabase://"),
 		"VERCEL_TOKEN":          len(cfg.Apps) > 0,
 		"SENTRY_AUTH_TOKEN":     slices.ContainsFunc(cfg.Apps, func(a config.App) bool { return a.Sentry != "" }),
 		hostvar.RehearsalURL:    true, // it is read only if the file names it

@@ -111,9 +111,11 @@ func (s State) HasBuildsThatWait() bool {
 	})
 }
 
-func (s State) UsesNeonAPI() bool {
+func (s State) UsesNeonAPI() bool { return s.hasProvider("neon://") }
+
+func (s State) hasProvider(prefix string) bool {
 	return slices.ContainsFunc(s.Config.Databases, func(d config.Database) bool {
-		return strings.HasPrefix(d.Provider, "neon://")
+		return strings.HasPrefix(d.Provider, prefix)
 	})
 }
 
