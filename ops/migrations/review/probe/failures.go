@@ -323,11 +323,7 @@ func (c *Catalogue) FindCoverage(gaps []Gap, migration []script.Statement, chang
 	nodes := ops.Map(gaps, Gap.findNode)
 	graph := c.buildNameGraph(slices.Concat(names.functions, nodes))
 	for _, g := range gaps {
-		for _, used := range namegraph.ListWords(g.Code) {
-			if _, isObject := graph.Needs[used]; isObject {
-				graph.Users[used] = append(graph.Users[used], g.findNode())
-			}
-		}
+		graph.AddUses(g.findNode(), namegraph.ListWords(g.Code))
 	}
 
 	coverage := Coverage{gaps: gaps, affected: namegraph.ListReachable(names.changed, graph.Users)}

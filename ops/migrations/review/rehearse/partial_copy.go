@@ -28,6 +28,10 @@ func (s *scratchCopy) omitUnreachableTables(entries []*archive.Entry) []*archive
 	}
 
 	omitted := namegraph.ListUnreachableEntries(entries, s.describeUse())
+	if len(omitted) == 0 {
+		return entries
+	}
+
 	s.wanted = s.wanted.omitTables(omitted)
 	isOmitted := ops.NewSet(omitted)
 	return ops.Filter(entries, func(e *archive.Entry) bool { return !isOmitted[e] })
