@@ -103,7 +103,7 @@ func noteUnreadPrediction(v answer.View, statuses ...DatabaseStatus) answer.View
 		return v
 	}
 
-	cause := ops.ErrorMessage(unread.predictionErr, "dbbot's state database did not answer.")
+	cause := ops.ErrorMessage(unread.predictionErr, "dbbot could not read their requests.")
 	return v.WithNotes(answer.Textf("The last migrations were not checked for predicted failures. %s", cause))
 }
 
