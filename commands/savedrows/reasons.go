@@ -74,7 +74,7 @@ func chooseFormat(count saved.Count, tense Tense) string {
 	case count.Reason == saved.Edited && count.IsDerived:
 		return "Undo runs no triggers, so what they keep in {rows} edited since may not fit any more"
 	case count.Reason == saved.WrittenLate && count.IsUnknown:
-		return "{column} was too large to search for values written during the Undo. Those after the backup are lost"
+		return "{column} is too large to search for values written during the Undo. Those after the backup are lost"
 	case count.Reason == saved.RemovedSince && count.IsUnknown:
 		return "dbbot does not know whether values of {column} were removed since. They would return"
 	case causesOfStaying[count.Reason] != "":

@@ -23,6 +23,14 @@ func (a Addition) newCount() saved.Count {
 	return saved.Count{Table: a.Table, Column: describeName(a.Column)}
 }
 
+// countUnsavedRows stands for the late values of a table that is too large to search under a lock.
+func (a Addition) countUnsavedRows() saved.Count {
+	unsaved := a.newCount()
+	unsaved.Reason = saved.WrittenLate
+	unsaved.IsUnknown = true
+	return unsaved
+}
+
 // buildHasValueSQL returns a condition for t. It omits the value that ADD COLUMN has given all rows.
 func (a Addition) buildHasValueSQL() string {
 	if a.Column == "" {
@@ -93,7 +101,7 @@ func (c *counter) countAddition(ctx context.Context, since *LaterWrites, r *Reve
 		return !destroyed.IsUnknown
 	})
 	if isSlow {
-		since.slowAdditions = append(since.slowAdditions, a.String())
+		since.slowAdditions = append(since.slowAdditions, a)
 	}
 	if !destroyed.IsUnknown && sum.checksum == a.Checksum {
 		return

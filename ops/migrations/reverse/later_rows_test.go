@@ -266,3 +266,17 @@ func TestUniqueColumnReturnsWithoutNotNullIfRowsWereAdded(t *testing.T) {
 		})
 	}
 }
+
+func TestForecastNamesATableThatIsTooLargeToSearchForLateValues(t *testing.T) {
+	t.Parallel()
+	testkit.SkipIfShort(t)
+	s := newShop(t, "")
+	s.migrate("CREATE TABLE readings (value numeric)")
+	s.write("INSERT INTO readings SELECT 1e131071 FROM generate_series(1, 300000)") // 39 GB as text
+
+	since, err := s.readSince()
+	testkit.FailOnError(t, err)
+	if late := since.Rows.ListNamed(saved.WrittenLate); len(late) != 1 || !late[0].IsUnknown {
+		t.Errorf("late values = %+v, want an unknown number", late)
+	}
+}

@@ -26,7 +26,7 @@ type LaterWrites struct {
 
 	LargeTables map[saved.TableName]bool // see Choices
 
-	slowAdditions []string    // their search took too long
+	slowAdditions []Addition  // their search took too long
 	underRules    []ruleCount // by the index in Rules
 }
 
@@ -63,6 +63,7 @@ func ReadLaterWrites(
 		all.SearchTimes = map[saved.TableName]time.Duration{}
 		for _, since := range slices.Backward(byFile) {
 			all.Rows.Add(since.Rows)
+			all.Rows.Named = append(all.Rows.Named, ops.Map(since.slowAdditions, Addition.countUnsavedRows)...)
 			all.Destroyed = append(all.Destroyed, since.Destroyed...)
 			all.Removed = append(all.Removed, since.Removed...)
 			all.NewRows = append(all.NewRows, since.NewRows...)

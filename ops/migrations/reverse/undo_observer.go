@@ -134,16 +134,9 @@ func (u *UndoObserver) searchUnderLocks(ctx context.Context, tx *pgx.Conn, reset
 // chooseSearches returns what can be searched under the locks. For the rest, the forecast remains: a search took too
 // long, needs no lock, or would count the rows that the request itself has written by then.
 func (u *UndoObserver) chooseSearches() (additions []Addition, rules []ChangedRule) {
-	for _, a := range u.reverse.Additions {
-		if !slices.Contains(u.forecast.slowAdditions, a.String()) {
-			additions = append(additions, a)
-			continue
-		}
-		unsaved := a.newCount()
-		unsaved.Reason = saved.WrittenLate
-		unsaved.IsUnknown = true
-		u.named = append(u.named, unsaved)
-	}
+	slow := ops.Map(u.forecast.slowAdditions, Addition.String)
+	additions = ops.Filter(u.reverse.Additions, func(a Addition) bool { return !slices.Contains(slow, a.String()) })
+	u.named = append(u.named, ops.Map(u.forecast.slowAdditions, Addition.countUnsavedRows)...)
 
 	for i, rule := range u.reverse.Rules {
 		count := u.forecast.underRules[i]
