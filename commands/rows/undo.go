@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
@@ -13,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/commands/savedrows"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/migrations/watched"
 	"github.com/dbbot/dbbot/ops/rows/relation"
 	"github.com/dbbot/dbbot/ops/rows/saved"
 	"github.com/dbbot/dbbot/ops/rules/approval"
@@ -90,7 +92,11 @@ func (t Tools) planUndo(ctx context.Context, plan rowChangePlan) (planned comman
 	plan.UndoTable.RequestedAt = request.RequestedAt.UTC()
 	card := undoCard{plan: plan, earlier: request}
 	undo := plan.toUndo()
-	undo.LaterFiles, card.laterFilesErr = t.listFilesSince(ctx, request)
+	if t.Databases[plan.Alias].HasMigrations() {
+		undo.LaterFiles, card.laterFilesErr = t.listFilesSince(ctx, request)
+	} else {
+		card.watchedMigration, card.laterFilesErr = t.findWatchedMigrationSince(ctx, request)
+	}
 	server, err := t.Statements.RunReadOnly(ctx, plan.Alias, relation.StoreResult(&card.UndoPreview, undo.Preview))
 	if err != nil {
 		return planned, err
@@ -119,9 +125,6 @@ func (r rowChangePlan) toUndo() saved.Undo {
 
 // listFilesSince returns the migrations that have run since a request, or were undone. With an error, some are missing.
 func (t Tools) listFilesSince(ctx context.Context, request approval.Request) ([]relation.LaterFile, error) {
-	if !t.Databases[request.Target.Database].HasMigrations() {
-		return nil, nil
-	}
 	live, err := t.Migrations.ReadDatabaseMigrations(ctx, request.Target)
 	if err != nil {
 		return nil, err
@@ -131,6 +134,13 @@ func (t Tools) listFilesSince(ctx context.Context, request approval.Request) ([]
 	return ops.Map(later, func(m planner.Migration) relation.LaterFile {
 		return relation.LaterFile{Name: m.Name, Script: m.Up.Parse()}
 	}), err
+}
+
+// findWatchedMigrationSince returns the zero value if dbbot has seen no migration since a request.
+func (t Tools) findWatchedMigrationSince(ctx context.Context, request approval.Request) (watched.Change, error) {
+	record, err := watched.ReadRecord(ctx, t.TaskRecords, request.Target.Database)
+	change, _ := record.FindLastChange(cmp.Or(request.StartedAt, request.RequestedAt), time.Now())
+	return change, err
 }
 
 // addUndoResults is for the outcome of an undo. result is nil if the process that ran it has died.

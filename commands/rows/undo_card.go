@@ -9,6 +9,7 @@ import (
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/commands/savedrows"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrations/watched"
 	"github.com/dbbot/dbbot/ops/rows/relation"
 	"github.com/dbbot/dbbot/ops/rows/saved"
 	"github.com/dbbot/dbbot/ops/rules/approval"
@@ -22,7 +23,8 @@ type undoCard struct {
 	plan    rowChangePlan
 	earlier approval.Request
 
-	laterFilesErr error
+	watchedMigration watched.Change // the last one since; dbbot has no file that says what it wrote
+	laterFilesErr    error
 }
 
 // buildCall returns the command of this undo, with one more flag.
@@ -73,12 +75,13 @@ func (u undoCard) explainNothingToUndo() error {
 // checkOldValuesAreChosen returns a question if a later migration may have changed values, and nobody has chosen them.
 func (u undoCard) checkOldValuesAreChosen() error {
 	files := ops.Filter(u.MissedFiles, func(file relation.MissedFile) bool { return file.NeedsValues })
-	if len(files) == 0 || u.plan.KeepsValues {
+	lines := u.describeMissedMigrations(files)
+	if len(lines) == 0 || u.plan.KeepsValues {
 		return nil
 	}
 
 	call := u.buildCall(command.RestoreAsIsFlag)
-	missed := strings.Join(answer.FormatTexts(ops.Map(files, describeMissedFile)), " ")
+	missed := strings.Join(answer.FormatTexts(lines), " ")
 	const hint = "To keep their old values: %v Then correct them with /db run."
 	question := ops.NewError(ops.Words(valuesQuestion+missed),
 		ops.Textf(hint, ops.Code("/db "+command.FormatCall(call))), nil)
@@ -114,9 +117,17 @@ func (u undoCard) buildView() answer.View {
 	return view
 }
 
+func (u undoCard) describeMissedMigrations(files []relation.MissedFile) []answer.Text {
+	lines := ops.Map(files, describeMissedFile)
+	if u.watchedMigration.Tool == "" {
+		return lines
+	}
+	return append(lines, answer.Textf("The old values may have missed %s.", u.watchedMigration.DescribeWithTime()))
+}
+
 // missedFilesSection is nil if the rows have missed no migration.
 func (u undoCard) missedFilesSection() *answer.Section {
-	lines := ops.Map(u.MissedFiles, describeMissedFile)
+	lines := u.describeMissedMigrations(u.MissedFiles)
 	severity := ops.NoSeverity
 	if len(lines) > 0 && u.plan.KeepsValues {
 		lines = append(lines, answer.PlainText("They keep their old values, as requested."))

@@ -9,6 +9,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
+	"github.com/dbbot/dbbot/ops/pg/toolhistory"
 	"github.com/dbbot/dbbot/ops/status/problem"
 	"github.com/dbbot/dbbot/ops/testkit"
 )
@@ -152,4 +153,20 @@ func TestRealKnexMigratesAfterEachKindOfRestore(t *testing.T) {
 	w.carryOut("restore " + before + " into " + w.shop.Database + "_new")
 	w.shop.URL = w.servers.Server.URLWithLogin(w.shop.Database, programtest.Password, w.shop.Database+"_new")
 	migrateAndUse()
+}
+
+func TestUndoOfARowFixAsksAfterAWatchedMigration(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	h := &historyTeam{watchedTool: toolhistory.Tools[0]}
+	h.begin(t)
+
+	h.carryOut("run shop DELETE FROM goods WHERE id = 7")
+	h.migrate(2, "UPDATE goods SET price = price * 100;")
+	h.runChecks()
+
+	h.waitForReply("undo 1 shop", "The old values may have missed a migration by "+h.watchedTool.Name)
+	plan, _ := h.carryOut("undo 1 shop as-is")
+	expectText(t, plan, "may have missed a migration")
+	expectText(t, h.query("SELECT 'price ' || price FROM goods WHERE id = 7"), "price 7")
 }
