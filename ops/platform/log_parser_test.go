@@ -57,6 +57,32 @@ func TestParserKeepsTheCauseAndKnowsErrorsOfOtherPrograms(t *testing.T) {
 	}
 }
 
+func TestErrorsOfOtherDatabasesAndOfValidatorsAreNoCause(t *testing.T) {
+	const ofDriver = "\n    at /var/task/node_modules/pg/lib/client.js:545:17"
+
+	var parser logsource.Parser
+	for entry, isDatabase := range map[string]bool{
+		"Database error: MongoServerError: E11000 duplicate key error collection: a.b":        false,
+		"Database error: MongooseServerSelectionError: Server selection timed out":            false,
+		"SequelizeDatabaseError: Unknown column 'a' in 'field list' { code: 'ER_BAD_FIELD' }": false,
+		"Error: Failed query: select 1\n  [cause]: Error: SQLITE_ERROR: no such table: a":     false,
+		"DatabaseError: ReplyError: OOM command not allowed":                                  false,
+		`ZodError: [{"message": "Required column \"a\" does not exist in the table"}]`:        false,
+		`ValidationError: table "7" does not exist`:                                           false,
+		`ValiError: column "price" does not exist`:                                            false,
+		`Error: Column "price" does not exist in this sheet`:                                  false,
+
+		"Database error: something new":                                     true,
+		"The column `User.a` does not exist in the current database.":       true,
+		"ValidationError: not saved\n  cause: deadlock detected" + ofDriver: true,
+		`error: relation "mongo_imports" does not exist`:                    true,
+	} {
+		if cause := parser.Parse(entry + frame).Cause; (cause != nil) != isDatabase {
+			t.Errorf("%q: got the cause %+v, want one: %t", entry, cause, isDatabase)
+		}
+	}
+}
+
 func TestErrorsShareKeyOnlyIfTheyShareCause(t *testing.T) {
 	var parser logsource.Parser
 	for pair, isSame := range map[[2]string]bool{

@@ -15,11 +15,19 @@ var (
 	// driverTracePattern matches what only the database, its drivers and its providers leave in an entry. Any logger
 	// writes "ERROR:", so that is none of it.
 	driverTracePattern = lazyregexp.New(`(?i)node_modules/(?:pg(?:-pool|-protocol)?|postgres|@neondatabase)/|` +
-		`@prisma/client|prisma:error|\bdatabase error\b|` +
+		`@prisma/client|prisma:error|\bin the current database\b|` +
 		`\binvalid \S+\(\)\S{0,2} invocation|\bP[1-6]\d{3}\b|\bPGRST\d{3}\b|\bseverity_local\b|` +
 		`\broutine\W{1,6}\w|\.neon\.tech\b|\.pooler\.supabase\.com\b|` +
 		`(?:(?:[a-z]|\.\d+|::1):|\bport\W{1,3})(?:5432|6543)(?:[^:\d]|$)|` +
 		`\bhint\W{1,4}(?:null|undefined)\b`)
+
+	// otherProgramPattern matches the errors of other databases and of validators, which may use PostgreSQL's words.
+	// PostgreSQL's own message ends after "does not exist".
+	otherProgramPattern = lazyregexp.New(`\b(?:Mongo\w*|Reply|Libsql|Sqlite|ClickHouse|Zod|Vali|Validation)Error\b|` +
+		`\b(?:ER|SQLITE)_[A-Z]|does not exist (?:in|on) `)
+
+	// anyDatabasePattern matches what applications write before the error of any database.
+	anyDatabasePattern = lazyregexp.New(`(?i)\bdatabase error\b`)
 
 	// commonWordsPattern matches the messages of kinds that other programs write, too.
 	commonWordsPattern = message(
@@ -70,10 +78,14 @@ func RemoveParameters(entry string) string {
 // ComesFromDatabase reports whether an entry of an application's log is an error of the database or its drivers.
 // e is what Find has found in it. The entry must have no parameters.
 func (e Error) ComesFromDatabase(entry string) bool {
+	if otherProgramPattern.MatchString(entry) {
+		return driverTracePattern.MatchString(entry)
+	}
 	if e.Kind != nil && (!commonWordsPattern.MatchString(e.Text) || databaseWordsPattern.MatchString(e.Text)) {
 		return true
 	}
-	return driverPattern.MatchString(entry) || driverTracePattern.MatchString(entry)
+	return driverPattern.MatchString(entry) || driverTracePattern.MatchString(entry) ||
+		anyDatabasePattern.MatchString(entry)
 }
 
 // IsVague reports whether the error is unknown, or only follows from another one.
