@@ -93,6 +93,7 @@ func runWithDeadline[T any](i *interaction, timeoutText string, run func() (T, e
 	go func() {
 		defer close(done)
 		defer func() { <-i.bot.answerSlots }()
+		GrowStack()
 		result, err = catchPanicWithResult(i.log, run)
 	}()
 

@@ -191,6 +191,7 @@ func (r *receiver) notify(a bot.UserAction, post chat.Post) {
 
 // runHandler runs work with a timeout. If work panics, runHandler tells the person, and the program continues.
 func (r *receiver) runHandler(a bot.UserAction, work func(context.Context)) {
+	bot.GrowStack()
 	ctx, cancel := context.WithTimeout(r.handlerCtx, r.client.limits.handlerTimeout)
 	defer cancel()
 	defer func() {

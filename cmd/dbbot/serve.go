@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"runtime"
 	"time"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/app"
@@ -19,7 +20,13 @@ type serveCommand struct {
 	Wait bool `help:"Wait until dbbot init has written the configuration. In a terminal, start dbbot init. With DBBOT_LEADS, set up from variables."`
 }
 
+// heapReserveBytes are never written, and only let the heap grow that much further between two collections. The service
+// keeps so little that it would otherwise collect after a few hundred commands.
+const heapReserveBytes = 32 << 20
+
 func (s serveCommand) Run(ctx context.Context, p *terminal.Process) error {
+	defer runtime.KeepAlive(make([]byte, heapReserveBytes))
+
 	cfg, err := s.loadCreateOrAwaitConfig(ctx, p)
 	if err != nil {
 		return err
