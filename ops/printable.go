@@ -10,9 +10,14 @@ import (
 // invisible characters and those that change the direction of text. After max characters it cuts the text and adds an ellipsis. An escape
 // is longer than its character, so the result may be up to ten times as long as max.
 func Printable(s string, max int) string {
+	s = maskRegisteredSecrets(s)
+	if len(s) <= max && !strings.ContainsFunc(s, isInvisible) {
+		return s
+	}
+
 	var b strings.Builder
 	n := 0
-	for _, r := range maskRegisteredSecrets(s) {
+	for _, r := range s {
 		if n >= max {
 			b.WriteRune('…')
 			break

@@ -59,8 +59,13 @@ var (
 		npg_ napi_ vc sbp_ sb_secret_ pscale_ dbbot_agent_ npm_ pypi- sg. sntry shp`)
 )
 
-// registeredSecrets replaces the secrets of this process's configuration.
-var registeredSecrets atomic.Pointer[strings.Replacer]
+// registeredSecrets has the secrets of this process's configuration.
+var registeredSecrets atomic.Pointer[secretList]
+
+type secretList struct {
+	values   []string
+	replacer *strings.Replacer
+}
 
 // RegisterSecrets makes Redact and Printable hide these values wherever they appear.
 func RegisterSecrets(values []string) {
@@ -70,14 +75,17 @@ func RegisterSecrets(values []string) {
 	for _, value := range values {
 		pairs = append(pairs, value, secretMask)
 	}
-	registeredSecrets.Store(strings.NewReplacer(pairs...))
+	registeredSecrets.Store(&secretList{values, strings.NewReplacer(pairs...)})
 }
 
+// maskRegisteredSecrets searches first, because the replacer copies even a text without a secret.
 func maskRegisteredSecrets(s string) string {
-	if replacer := registeredSecrets.Load(); replacer != nil {
-		return replacer.Replace(s)
+	secrets := registeredSecrets.Load()
+	isInText := func(secret string) bool { return strings.Contains(s, secret) }
+	if secrets == nil || !slices.ContainsFunc(secrets.values, isInText) {
+		return s
 	}
-	return s
+	return secrets.replacer.Replace(s)
 }
 
 // Redact removes passwords, tokens, response URLs, keys and row values from text for logs and messages. It is the last line of defence:

@@ -17,15 +17,18 @@ const maxNotificationBytes = maxFallbackBytes / 2
 func messageText(p chat.Post) string {
 	const truncationNote = "\n… The message has more."
 
-	text, separator := notificationText(p), "\n\n"
+	var text strings.Builder
+	text.WriteString(notificationText(p))
+	separator := "\n\n"
 	for _, line := range p.View.LinesAfterNotification() {
 		shown := separator + strings.Join(ops.Map(line, renderSpanForScreenReader), "")
-		if len(text)+len(shown)+len(truncationNote) > maxFallbackBytes {
-			return text + truncationNote
+		if text.Len()+len(shown)+len(truncationNote) > maxFallbackBytes {
+			return text.String() + truncationNote
 		}
-		text, separator = text+shown, "\n"
+		text.WriteString(shown)
+		separator = "\n"
 	}
-	return text
+	return text.String()
 }
 
 // renderSpanForScreenReader keeps the characters of names and SQL, and lets Slack name people, channels and times.

@@ -168,7 +168,7 @@ func TestSlackHTTPErrorsOmitResponseURL(t *testing.T) {
 	r := newScriptedClient(t, nil)
 	for _, address := range []string{"http://" + clustertest.UnusedAddress(t) + "/commands/secret", "http://bad host/commands/secret", "gopher://x/commands/secret"} {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		err := r.callResponseURL(ctx, ops.Secret(address), &slackgo.WebhookMessage{Text: "x"})
+		err := r.callResponseURL(ctx, ops.Secret(address), responseBody{Text: "x"})
 		cancel()
 		for e := err; e != nil; e = errors.Unwrap(e) {
 			if strings.Contains(e.Error(), "secret") {

@@ -165,14 +165,15 @@ func (c *Client) sendMessage(ctx context.Context, channel, thread string, m mess
 // sendToResponseURL sends a message. body says only where it goes.
 func (c *Client) sendToResponseURL(ctx context.Context, responseURL ops.Secret, m message, body slackgo.WebhookMessage) error {
 	return c.sendWithTextFallback("response_url", m, func(m message) error {
-		body := body // a copy, so that the fallback has no blocks
 		body.Text, body.UnfurlLinks, body.UnfurlMedia = m.text, new(false), new(false)
-		if m.blocks != nil {
-			body.Blocks = &slackgo.Blocks{BlockSet: m.blocks}
-		}
-
-		return c.callResponseURL(ctx, responseURL, &body)
+		return c.callResponseURL(ctx, responseURL, responseBody{WebhookMessage: body, Blocks: m.blocks})
 	})
+}
+
+// responseBody has the blocks as a plain list. slack-go's own field makes the encoder parse their JSON again.
+type responseBody struct {
+	slackgo.WebhookMessage
+	Blocks []slackgo.Block `json:"blocks,omitzero"`
 }
 
 // options returns the options that every message has. The text is escaped already. Slack must not unfurl links, because the name of a
@@ -244,7 +245,7 @@ const maxResponseURLBytes = 64 << 10
 
 // callResponseURL posts to a response URL. slack-go can do this, too, but its errors contain the whole URL, with which anybody could post
 // as the bot.
-func (c *Client) callResponseURL(ctx context.Context, responseURL ops.Secret, message *slackgo.WebhookMessage) error {
+func (c *Client) callResponseURL(ctx context.Context, responseURL ops.Secret, message responseBody) error {
 	const method = "response_url"
 	body, err := json.Marshal(message)
 	if err != nil {

@@ -3,6 +3,8 @@ package workspace
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
@@ -63,7 +65,8 @@ func (a *arguments) readJSON(body io.Reader) error {
 	if len(bytes.TrimSpace(raw)) == 0 {
 		return nil
 	}
-	if err := json.Unmarshal(raw, &a.json); err != nil {
+	err = jsonv2.Unmarshal(raw, &a.json, jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+	if err != nil {
 		if json.Valid(raw) {
 			return newRefusal("json_not_object")
 		}

@@ -146,7 +146,8 @@ func (c CommandSet) completeArgs(about command.CommandInfo, v *command.Values) e
 
 func (c CommandSet) replaceCommandArgWithPath(v *command.Values, arg command.Arg) error {
 	text := v.Word(arg.Name)
-	isPath := slices.ContainsFunc(c.commands, func(command command.Command) bool { return strings.HasPrefix(command.Path+" ", text+" ") })
+	isInGroup := func(command command.Command) bool { return strings.HasPrefix(command.Path, text+" ") }
+	isPath := c.indexOf(text) >= 0 || slices.ContainsFunc(c.commands, isInGroup)
 	if text == command.EveryCommand || text == command.BreakGlassTopic || isPath {
 		return nil
 	}

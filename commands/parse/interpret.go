@@ -171,8 +171,10 @@ var questionStartWords = strings.Fields("are did does has have is was were when 
 
 // preferQuestions leaves out the changes if the words are a question, such as "did my migration run?".
 func preferQuestions(words []Word, matches []phraseMatch) []phraseMatch {
-	questions := ops.Filter(matches, func(m phraseMatch) bool { return !m.IsChange })
-	if len(questions) > 0 && slices.Contains(questionStartWords, strings.ToLower(words[0].Text)) {
+	if len(matches) == 0 || !slices.Contains(questionStartWords, strings.ToLower(words[0].Text)) {
+		return matches
+	}
+	if questions := ops.Filter(matches, func(m phraseMatch) bool { return !m.IsChange }); len(questions) > 0 {
 		return questions
 	}
 	return matches

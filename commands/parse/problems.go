@@ -97,8 +97,10 @@ func (c CommandSet) isWordOrTypo(text string, list []string) bool {
 	if slices.Contains(list, text) {
 		return true
 	}
-	_, isDatabase := c.findDatabase(Word{Text: text})
-	if len(text) < minLetters || len(text) > answer.MaxComparedRunes || isDatabase || c.phraseStems[stemWord(text)] {
+	if len(text) < minLetters || len(text) > answer.MaxComparedRunes || c.phraseStems[stemWord(text)] {
+		return false
+	}
+	if _, isDatabase := c.findDatabase(Word{Text: text}); isDatabase {
 		return false
 	}
 	return slices.ContainsFunc(list, func(known string) bool {

@@ -30,6 +30,8 @@ const (
 	schemaObject = ` (?:\S+ ){0,2}(?:columns?|constraints?|functions?|index|indexes|schema|tables?|triggers?|views?)\b`
 )
 
+var knownSentences = slices.Concat(wholeSentences, peopleSentences)
+
 var wholeSentences = []wholeSentence{
 	{
 		pattern: lazyregexp.New(whoStart + `(?:(?:dropped|renamed)` + columnEnd + `|(?:dropped|removed|renamed)` +
@@ -57,7 +59,7 @@ var wholeSentences = []wholeSentence{
 
 func (c CommandSet) findWholeSentence(words []Word) (_ wholeSentence, isKnown bool) {
 	text := c.formatSentence(words)
-	return ops.Find(slices.Concat(wholeSentences, peopleSentences), func(s wholeSentence) bool {
+	return ops.Find(knownSentences, func(s wholeSentence) bool {
 		return s.pattern.MatchString(text) && !ops.ContainsAny(strings.Fields(text), s.lacks)
 	})
 }

@@ -171,7 +171,9 @@ func (o objectRule) validate(b *blockKitValidator, pointer string, value any) {
 			b.addFault(pointer, "missing required field: %s", name)
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(object)) {
+	names := slices.AppendSeq(make([]string, 0, len(object)), maps.Keys(object))
+	slices.Sort(names)
+	for _, name := range names {
 		if r, ok := o.fieldRules[name]; ok {
 			r.validate(b, pointer+"/"+name, object[name])
 		} else if name != "type" {
