@@ -232,3 +232,14 @@ func TestMeasurementKeepsTheButtonsOfHarms(t *testing.T) {
 		t.Errorf("got %+v, want the button at the paragraph that no measurement replaces", loss)
 	}
 }
+
+func TestCardSaysThatItsFirstSQLIsNotAll(t *testing.T) {
+	card := render.BuildShort(proposal.Proposal{
+		Files:   []proposal.File{{Name: "4_drop", SQL: answer.Code{Text: strings.Repeat("SELECT 1;\n", 99) + "END;"}}},
+		Changes: proposal.Changes{FirstSQL: answer.Code{Text: "ALTER TABLE a ALTER b DROP NOT NULL;"}},
+	}, render.OnCard)
+
+	if got := card.FormatText(); !strings.Contains(got, "The plan has 100 more lines of SQL.") {
+		t.Errorf("got\n%s\nwant the size of the SQL that is not shown", got)
+	}
+}

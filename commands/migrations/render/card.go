@@ -196,7 +196,11 @@ func joinSQL(files []proposal.File) string {
 
 // listChanges stands for SQL that is too long, or that dbbot has generated.
 func listChanges(p proposal.Proposal, sql string) []answer.Part {
-	size := answer.FormatGroupedCount(int64(strings.Count(sql, "\n")+1), "line") + " of SQL"
+	unit := "line"
+	if p.Changes.FirstSQL.Text != "" { // the card shows that
+		unit = "more line"
+	}
+	size := answer.FormatGroupedCount(int64(strings.Count(sql, "\n")+1), unit) + " of SQL"
 	isWritten := slices.ContainsFunc(p.Files, func(f proposal.File) bool { return !f.IsGenerated })
 
 	isMissingInTitle := func(change string) bool {
