@@ -78,7 +78,12 @@ func (m monthModel) canDeferCard() bool { return m.canDecide() && m.isCardDeferr
 func (m *monthModel) deferCard(*rapid.T) {
 	m.deferred = slices.Concat(m.deferred, m.pending[:m.requestedCount])
 	m.requestedCount = 0
+	m.requestEnd = "cancelled"
 }
 
-func (m *monthModel) deferDrops(*rapid.T)        { m.deferred = slices.Concat(m.deferred, m.pending) }
+func (m *monthModel) deferDrops(*rapid.T) {
+	m.deferred = slices.Concat(m.deferred, m.pending)
+	m.requestEnd = "cancelled"
+}
+
 func (m *monthModel) toggleIgnoredFile(*rapid.T) { m.hasIgnoredFile = !m.hasIgnoredFile }
