@@ -3,7 +3,7 @@ package bot
 import "runtime"
 
 // GrowStack gives a new goroutine the stack that an answer needs, while there is little to copy. Otherwise Go doubles
-// and copies it four times during each answer.
+// and copies it several times during each answer.
 //
 //go:noinline
 func GrowStack() {
