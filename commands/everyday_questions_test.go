@@ -138,6 +138,18 @@ func TestUndoOfARequestThatHasNotRunSaysSo(t *testing.T) {
 	}
 }
 
+func TestUndoOfAnUnknownRequestSaysSo(t *testing.T) {
+	t.Parallel()
+	tools := Tools{Targets: []ops.Target{liveShop}, Requests: SingleRequestStore{Request: approval.Request{ID: 3}}}
+	call, err := tools.CommandSet().ParseLine("undo 9 shop")
+	testkit.FailOnError(t, err)
+
+	_, err = call.Change.Plan(t.Context())
+	if got := ops.ErrorMessage(err, ""); got != "There is no request #9." {
+		t.Errorf("got %q, want the unknown number", got)
+	}
+}
+
 func TestTeamWithOnlyUserGroupsIsNotSentToTheConfiguration(t *testing.T) {
 	t.Parallel()
 	tools := Tools{Targets: []ops.Target{liveShop}}

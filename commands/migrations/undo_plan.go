@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations/wording"
+	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrations/planner"
 	"github.com/dbbot/dbbot/ops/migrations/reverse"
@@ -152,10 +153,7 @@ func (m migrationPreview) explainRefusedReverse() string {
 
 // findStartOfRun returns the version at which the request to undo began.
 func (t Tools) findStartOfRun(ctx context.Context, wanted wantedSteps) (string, error) {
-	if t.Requests == nil {
-		return "", command.ErrNoRequests
-	}
-	request, err := t.Requests.FindRequest(ctx, wanted.undoneRequest)
+	request, err := requests.FindNamedRequest(ctx, t.Requests, wanted.undoneRequest)
 	if err != nil {
 		return "", err
 	}

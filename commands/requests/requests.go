@@ -194,6 +194,19 @@ func RequestSection(r approval.Request, link string) answer.Section {
 	return section
 }
 
+// FindNamedRequest is for a number that a person has typed. reader is nil if changes are not configured.
+func FindNamedRequest(ctx context.Context, reader RequestReader, id approval.RequestID) (approval.Request, error) {
+	if reader == nil {
+		return approval.Request{}, command.ErrNoRequests
+	}
+
+	request, err := reader.FindRequest(ctx, id)
+	if errors.Is(err, approval.ErrNotFound) {
+		return request, &ops.Error{Message: fmt.Sprintf("There is no request %s.", id), Hint: "See /db requests all."}
+	}
+	return request, err
+}
+
 func RequestCommand(t Tools) command.Command {
 	return command.QuestionCommand(command.Question[approval.RequestID]{
 		CommandInfo: command.RequestInfo,
@@ -202,16 +215,7 @@ func RequestCommand(t Tools) command.Command {
 			return id, nil, err // the request's database is not known yet: Answer checks the permission
 		},
 		Answer: func(ctx context.Context, asker command.Asker, id approval.RequestID, _ []ops.Target) (answer.View, error) {
-			if t.Requests == nil {
-				return answer.View{}, command.ErrNoRequests
-			}
-			request, err := t.Requests.FindRequest(ctx, id)
-			if errors.Is(err, approval.ErrNotFound) {
-				return answer.View{}, &ops.Error{
-					Message: fmt.Sprintf("There is no request %s.", id),
-					Hint:    "See /db requests all.",
-				}
-			}
+			request, err := FindNamedRequest(ctx, t.Requests, id)
 			if err != nil {
 				return answer.View{}, err
 			}

@@ -64,10 +64,7 @@ func hasNotRun(r approval.Request) bool {
 }
 
 func (t Tools) planUndo(ctx context.Context, plan rowChangePlan) (planned command.PlannedChange[rowChangePlan], err error) {
-	if t.Requests == nil {
-		return planned, command.ErrNoRequests
-	}
-	request, err := t.Requests.FindRequest(ctx, approval.RequestID(plan.UndoTable.Request))
+	request, err := requests.FindNamedRequest(ctx, t.Requests, approval.RequestID(plan.UndoTable.Request))
 	if err != nil {
 		return planned, err
 	}
