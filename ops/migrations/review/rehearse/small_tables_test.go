@@ -227,8 +227,8 @@ func TestSlowFilesOnSmallTablesAreStopped(t *testing.T) {
 	}
 }
 
+// The test is not parallel, because the new role of another test would count as a change.
 func TestSlowFilesAreTriedAgainOnlyAfterDelayOrChange(t *testing.T) {
-	t.Parallel()
 	s := newSmallShop(t)
 	const sql = "SELECT pg_sleep(600) FROM events WHERE amount <> 0"
 	s.rehearser.maxTimeOnSmallTables = 100 * time.Millisecond
