@@ -31,6 +31,7 @@ func (h *historyTeam) begin(t *testing.T) {
 	prepare := inOrder(allowRestores, asOwner("DROP TABLE schema_migrations, goods"))
 	h.world = newWorld(t, problem.DataWiped, problemRow{settings: settings, prepare: prepare})
 	h.config = strings.Replace(h.config, "destroy: {allow: [engineers]}", approvedDestroyRule, 1)
+	h.config = strings.Replace(h.config, "read:", "run: [rows]\n    read:", 1)
 	h.shop.Dir = h.shop.Repository + "/files"
 
 	const firstSQL = "CREATE TABLE goods (id int PRIMARY KEY, price int); CREATE TABLE notes (id int PRIMARY KEY);" +

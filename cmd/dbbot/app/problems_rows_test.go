@@ -208,7 +208,7 @@ var problemRows = map[problem.Kind]problemRow{
 		repair:   restorePassword,
 	},
 	problem.TaskFailing: {
-		pattern:  "Vercel",
+		pattern:  "Vercel does not allow",
 		settings: []string{withRepository},
 		prepare:  inOrder(createRepository, startVercel),
 		cause:    func(w *world) { w.isServiceDown.Store(true) },
