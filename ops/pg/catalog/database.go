@@ -38,7 +38,6 @@ type Database struct {
 type Session struct {
 	Version     int      `json:"version"` // the major one
 	CurrentRole string   `json:"role"`
-	SearchPath  string   `json:"search_path"` // the setting with which the session began
 	IsUTC       bool     `json:"is_utc"`
 	Extensions  []string `json:"extensions"`
 }

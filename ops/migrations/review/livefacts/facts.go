@@ -45,7 +45,9 @@ func (r *Reader) ReadFacts(ctx context.Context, relationNames []string) (schema.
 	}
 
 	facts := schema.NewFacts(&database)
-	facts.SearchPath, facts.Tool = r.conn.SearchPath().Schemas, r.conn.Tool()
+	facts.SearchPath = r.conn.SearchPath().Schemas
+	facts.SearchPathSetting = r.conn.SearchPath().Setting
+	facts.Tool = r.conn.Tool()
 	if len(facts.Tables) > 0 {
 		r.correctRowsAndUse(ctx, facts.Tables)
 	}

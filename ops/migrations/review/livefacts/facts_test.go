@@ -39,6 +39,27 @@ func TestReadingHistoryAndFactsRunsNoUserDefinedFunctions(t *testing.T) {
 	}
 }
 
+func TestFilesBeginWithTheSearchPathOfTheURL(t *testing.T) {
+	t.Parallel()
+	url := clustertest.NewDatabase(t)
+	clustertest.Exec(t, url, "CREATE SCHEMA shop")
+
+	for parameter, tool := range map[string]planner.Tool{
+		"&schema=shop":                     planner.Prisma,
+		"&search_path=shop":                planner.GolangMigrate,
+		"&options=-c%20search_path%3Dshop": planner.GolangMigrate,
+	} {
+		facts, err := openReader(t, url+parameter, tool).ReadFacts(t.Context(), nil)
+		testkit.FailOnError(t, err)
+
+		state := schema.NewState(facts)
+		state.ResetSessionForFile()
+		if !slices.Equal(state.SearchPath, []string{"shop"}) {
+			t.Errorf("%s: got the search path %q, want shop", parameter, state.SearchPath)
+		}
+	}
+}
+
 // A pooler could give the session of a plan to the application, because a plan relies on an old check for one.
 func TestReadsOfPlanLeaveNoSettingInSession(t *testing.T) {
 	t.Parallel()

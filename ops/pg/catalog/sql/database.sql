@@ -1,7 +1,6 @@
 -- name: session
 SELECT current_setting('server_version_num')::int / 10000 AS version,
        current_user AS role,
-       (SELECT reset_val FROM pg_settings WHERE name = 'search_path') AS search_path,
        current_setting('TimeZone') ~ '^(Etc/)?(UTC|GMT|Zulu|Universal)$' AS is_utc,
        (SELECT array_agg(extname) FROM pg_extension) AS extensions;
 

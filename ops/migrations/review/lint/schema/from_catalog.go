@@ -78,7 +78,9 @@ func NewAccessFacts(d *catalog.Database) Facts {
 
 func newFactsWithoutTables(d *catalog.Database) Facts {
 	f := Facts{
-		Version: d.Version, SearchPathSetting: d.SearchPath, Role: d.CurrentRole, UTC: d.IsUTC,
+		Version:    d.Version,
+		Role:       d.CurrentRole,
+		UTC:        d.IsUTC,
 		Extensions: d.Extensions, DefaultGrants: d.DefaultGrants, RowSecurityTrigger: d.RowSecurityTrigger,
 		Objects: map[string]Access{}, Domains: map[string]Domain{}, Tables: map[string]Table{},
 	}
