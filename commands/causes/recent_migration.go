@@ -5,6 +5,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops/status/problem"
 )
 
 // addRecentMigration names a recent migration that has changed the object of the error, and offers to undo it.
@@ -18,18 +19,19 @@ func (i inquiry) addRecentMigration(found evidence) evidence {
 	found.text = answer.JoinTexts(" ", found.text, suspect.Describe())
 	found.contrast = nil
 
-	remedy := i.Schema.FindRemedy(i.Schema.BlameMigration(suspect.Name, found.lacksMigration))
+	blame := i.Schema.BlameMigration(suspect.Name, found.lacksMigration)
+	remedy := i.Schema.FindRemedy(blame)
 	switch {
 	case found.hasPendingMigration:
 		return found
+	case found.hasMissingObject && suspect.SetsSearchPath(): // no release repairs a function of the database
+		found.fix = answer.PlainText("If the error comes from that function, write the schema before each name in it.")
+		remedy = problem.Remedy{Suggestions: blame.ListUndo()}
 	case found.lacksMigration || remedy.DependsOnRelease:
 		found.fix = answer.PlainText(remedy.Advice)
 	}
 	if remedy.IsFixOnItsWay {
 		found.title += ", but a fix is on its way"
-	}
-	if found.hasMissingObject && suspect.SetsSearchPath() {
-		found.fix = answer.PlainText("If the error comes from that function, write the schema before each name in it.")
 	}
 
 	if len(found.buttons) == 0 && i.pasted.Question != "" {

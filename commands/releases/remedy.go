@@ -66,29 +66,30 @@ func (s SchemaHistory) FindRemedy(blame Blame) problem.Remedy {
 		remedy.Advice = fmt.Sprintf("%s, and went live at %s. Wait for the next checks.", subject, since)
 	case needsPromotion:
 		remedy.Advice = subject + ", but somebody must promote it."
-		remedy.Suggestions = append([]ops.Suggestion{r.next}, blame.listUndo()...)
+		remedy.Suggestions = append([]ops.Suggestion{r.next}, blame.ListUndo()...)
 	case heldByGate:
 		remedy.Advice = subject + ", but still waits. " + migrations.DescribeHold(r.hold)
 		status := ops.Suggestion{Call: command.MigrateStatusInfo.DatabaseCall(s.migrations.Target.Database)}
-		remedy.Suggestions = append([]ops.Suggestion{status}, blame.listUndo()...)
+		remedy.Suggestions = append([]ops.Suggestion{status}, blame.ListUndo()...)
 	case overdue:
 		remedy.Advice = "Release " + r.name + " has not fixed this. " + blame.advise("check that it is live")
-		remedy.Suggestions = blame.listUndo()
+		remedy.Suggestions = blame.ListUndo()
 	case buildFailed:
 		remedy.Advice = subject + ", but its build has failed. " + blame.advise("repair the build")
-		remedy.Suggestions = blame.listUndo()
+		remedy.Suggestions = blame.ListUndo()
 	case rolledBack:
 		remedy.Advice = "A rollback has brought back code from before the migration. " +
 			blame.advise("promote "+r.name+" again")
-		remedy.Suggestions = append(blame.listUndo(), r.next)
+		remedy.Suggestions = append(blame.ListUndo(), r.next)
 	default:
 		remedy.Advice = blame.advise("deploy code that fits migration " + ops.PrintableName(blame.Migration))
-		remedy.Suggestions = blame.listUndo()
+		remedy.Suggestions = blame.ListUndo()
 	}
 	return remedy
 }
 
-func (b Blame) listUndo() []ops.Suggestion {
+// ListUndo returns nothing if the migration cannot be undone.
+func (b Blame) ListUndo() []ops.Suggestion {
 	if b.Undo == nil {
 		return nil
 	}
