@@ -3,6 +3,7 @@ package releases_test
 import (
 	"cmp"
 	"context"
+	"errors"
 	"log/slog"
 	"net/http/httptest"
 	"os"
@@ -197,7 +198,9 @@ func (t *team) runCall(call command.BoundCall, err error) {
 	t.runCount++
 	request := approval.Request{ID: approval.RequestID(t.runCount), Target: Orders, RequestedAt: time.Now()}
 	_, err = call.Change.Run(t.t.Context(), request, planned.Plan, IgnoreProgress)
-	testkit.FailOnError(t.t, err)
+	if !errors.Is(err, approval.ErrPaused) { // a deferred drop waits for its release
+		testkit.FailOnError(t.t, err)
+	}
 }
 
 // check lets the gate decide, and notes what people read about the hold.

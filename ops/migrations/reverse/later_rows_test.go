@@ -272,7 +272,7 @@ func TestForecastNamesATableThatIsTooLargeToSearchForLateValues(t *testing.T) {
 	testkit.SkipIfShort(t)
 	s := newShop(t, "")
 	s.migrate("CREATE TABLE readings (value numeric)")
-	s.write("INSERT INTO readings SELECT 1e131071 FROM generate_series(1, 300000)") // 39 GB as text
+	clustertest.Exec(t, s.url, "INSERT INTO readings SELECT 1e131071 FROM generate_series(1, 300000)") // 39 GB as text
 
 	since, err := s.readSince()
 	testkit.FailOnError(t, err)

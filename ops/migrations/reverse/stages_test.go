@@ -171,6 +171,10 @@ func TestBatchesHideNoLateValueOfANewColumn(t *testing.T) {
 	s := newLargeShop(t, "")
 	s.migrate("ALTER TABLE posts ADD name text; UPDATE posts SET name = title; ALTER TABLE posts DROP title")
 	clustertest.Exec(t, s.url, "UPDATE posts SET name = 'in the backup' WHERE id = 5")
+	clustertest.WaitUntil(t, "no older transaction is open", func() bool { // dbbot also saves what follows such one
+		const sql = "SELECT (age(xmin) > age(pg_snapshot_xmin(pg_current_snapshot())::xid))::text FROM posts"
+		return clustertest.QueryText(t, s.url, sql+" WHERE id = 5") == "true"
+	})
 	s.runOnceAt("undo stage", func() { clustertest.Exec(t, s.url, "UPDATE posts SET name = 'late' WHERE id = 300") })
 
 	s.undo(nil)
