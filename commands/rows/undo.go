@@ -63,7 +63,9 @@ func hasNotRun(r approval.Request) bool {
 	return r.StartedAt.IsZero() && slices.Contains(statesWithoutRun, r.State)
 }
 
-func (t Tools) planUndo(ctx context.Context, plan rowChangePlan) (planned command.PlannedChange[rowChangePlan], err error) {
+func (t Tools) planUndo(
+	ctx context.Context, plan rowChangePlan,
+) (planned command.PlannedChange[rowChangePlan], err error) {
 	request, err := requests.FindNamedRequest(ctx, t.Requests, approval.RequestID(plan.UndoTable.Request))
 	if err != nil {
 		return planned, err
